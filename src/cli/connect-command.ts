@@ -1,5 +1,6 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
+import { APPLY_RULES_HELP, ruleFieldsOf } from "./admin/deployments/apply-rules.ts";
 import {
   newReleaseBodyOf,
   type ReleaseFlags,
@@ -23,6 +24,8 @@ export interface ConnectArguments {
   /** The gradual release that a new deployment name starts, in the format of the admin API. */
   readonly release: object | undefined;
   readonly isBreakingAllowed: boolean;
+  /** Set with `--apply-rules`, to the entries of the rules file. */
+  readonly rules?: readonly unknown[] | undefined;
 }
 
 const TOKEN_PREFIX = "stet_";
@@ -59,6 +62,7 @@ export function createConnectCommand(run: (request: ConnectArguments) => Promise
     )
     .option("--use-http1.1", "for handlers that do not speak HTTP/2")
     .option("--force", "register anew: needed once the services have changed")
+    .option("--apply-rules", APPLY_RULES_HELP)
     .option(
       "--breaking",
       "also if a service would change its type, or a release has breaking changes",
@@ -85,6 +89,7 @@ interface GivenOptions extends ReleaseFlags {
   readonly authToken?: string;
   readonly force?: boolean;
   readonly breaking?: boolean;
+  readonly applyRules?: boolean;
   readonly "useHttp1.1"?: boolean;
 }
 
@@ -103,6 +108,7 @@ function toRequest(endpoint: string, given: GivenOptions): ConnectArguments {
     release: newReleaseBodyOf(given),
     isBreakingAllowed: given.breaking === true,
     usesHttp1: usesHttp1 === true,
+    rules: given.applyRules === true ? (ruleFieldsOf(true).rules ?? []) : undefined,
   };
 }
 

@@ -5,6 +5,7 @@ export interface TestServerArguments {
   readonly deployments: readonly string[];
   readonly settings: Readonly<Record<string, string>>;
   readonly ports: { readonly ingress: number };
+  readonly rulesFile: string | undefined;
   readonly alwaysReplay: boolean;
   readonly disableRetries: boolean;
 }
@@ -18,6 +19,7 @@ export function createTestServerCommand(
     .option("--deployment <url>", "register services; may be repeated", collectUrl, [])
     .option("--setting <name=value>", "such as STET_LOG_FILTER=info; may be repeated", addPair, {})
     .option("--ingress-port <port>", "for steps that write streams; a free one by default", toPort)
+    .option("--rules-file <path>", "such as rules.toml; wins over the rules that the code declares")
     .option("--always-replay", "run handlers anew after each wait, to find what is not repeatable")
     .option("--disable-retries", "let calls fail with the first failure of their handler")
     .addHelpText(
@@ -27,6 +29,7 @@ export function createTestServerCommand(
         '\nPOST control/time    {"advance": "30d"} or "next-timer"; {"stop": true}; {"run": true}' +
         "\nGET control/faults   the steps that handlers have taken" +
         '\nPOST control/faults  {"interrupt": 3} interrupts a handler at the fourth of them' +
+        '\nPOST control/rules   {"rules": {"model/*": {"concurrency": 1}}} replaces the test\'s rules' +
         "\nPOST control/reset   an empty server at the same addresses",
     )
     .action(async ({ deployment: deployments, setting: settings, ...given }) => {
@@ -34,6 +37,7 @@ export function createTestServerCommand(
         deployments,
         settings,
         ports: { ingress: given.ingressPort ?? 0 },
+        rulesFile: given.rulesFile,
         alwaysReplay: given.alwaysReplay === true,
         disableRetries: given.disableRetries === true,
       });

@@ -22,6 +22,8 @@ export interface NodeOptions {
   readonly version: string;
   /** The certificates with which the ports use TLS, and nodes authenticate each other. */
   readonly certificates?: NodeCertificates | undefined;
+  /** Every registration sets the rules that its services declare, unless it opts out. */
+  readonly appliesRulesByDefault?: boolean;
   /** The admin port requires authentication from the first start on. */
   readonly isProduction?: boolean;
   /**

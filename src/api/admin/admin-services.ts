@@ -179,6 +179,8 @@ export interface AdminServices {
   readonly queryTimeoutMs: number;
   /** The factor by which memory bounds shrink on a small node. The default is 1. */
   readonly memoryScale?: number;
+  /** Whether a registration without `apply_rules` sets the declared rules, as in a test server. */
+  readonly appliesRulesByDefault?: boolean | undefined;
   readonly discover: SendDiscoveryRequest;
   readonly post: PostToDeployment;
   readonly pause: (durationMs: number) => Promise<void>;

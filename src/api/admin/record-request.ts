@@ -32,14 +32,15 @@ export async function handleWithAudit(
   request: RouteRequest<unknown, unknown>,
 ): Promise<RouteReply> {
   const { audit = NO_AUDIT } = services;
-  const handle = async () => route.handle(request, restrictAdminServices(services, identity));
+  const { connection, requestId } = credentials;
+  const handle = async () =>
+    route.handle({ ...request, requestId }, restrictAdminServices(services, identity));
   const { operation, records } = route;
   // Write requests pass through the audit log even while it is off, because creating the first
   // token turns the log on and must be recorded.
   if (!audit.isOn && operation.access !== "change") return handle();
   const { target = [], ...details } =
     typeof records === "function" ? await records(request, services) : {};
-  const { connection, requestId } = credentials;
   const event = {
     operation,
     // Public operations are not authenticated, so they have no identity.

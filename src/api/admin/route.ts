@@ -32,6 +32,8 @@ export interface RouteRequest<Query, Body> {
   readonly identity: VerifiedIdentity;
   /** The port of the connection, and the client's address. */
   readonly connection: ConnectionInfo;
+  /** The id of the request in the audit log, for a handler that records an entry of its own. */
+  readonly requestId?: string | undefined;
   /**
    * Aborted when the response closes: early if the client disconnects, and otherwise after the
    * response has been sent.

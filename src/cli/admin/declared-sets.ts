@@ -5,24 +5,15 @@
 
 import { basename, extname } from "node:path";
 import type { Command } from "commander";
-import { decodeText } from "#base/decode-text";
-import { parseJsonKeepingText } from "#base/json-text";
+import { errorMessage } from "#base/error-message";
 import type { DeclaredSetChange } from "#core/api-types/schedules";
+import { type DeclaredSetKind, parseDeclarationFile, rewordForFile } from "#platform/config/declaration-file";
 import { adminCommand, type CommandRun, withYesFlagInHelp } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { renderTable } from "../operator/table.ts";
 import { readFileOrStdin } from "../read-input.ts";
-import { tomlToJson } from "./toml-to-json.ts";
 
-/** Describes the entries, schedules or rules, that the file of an `apply` command declares. */
-export interface DeclaredSetKind {
-  /** The kind of entry. Its plural is the key under which the file lists the entries. */
-  readonly noun: "schedule" | "rule";
-  /** The field that identifies an entry. */
-  readonly key: string;
-  /** Path to the payloads in the file, which are passed on unparsed. */
-  readonly keeps?: readonly string[];
-}
+export type { DeclaredSetKind };
 
 export interface ApplyOptions {
   readonly set?: string;
@@ -35,8 +26,6 @@ export type SetDeclaration = Readonly<Record<string, unknown>>;
 
 /** Maximum number of changes in the table. Further changes are only counted. */
 const SHOWN_MAX = 100;
-/** The replacement character, which the decoder puts in place of invalid bytes. */
-const DAMAGED = "\uFFFD";
 
 /** Creates an `apply` command without an action. */
 export function createApplyCommand({ noun }: DeclaredSetKind): Command {
@@ -76,29 +65,16 @@ export async function applyDeclaredSetFile(
     );
   }
   const changes = await send(set, declared).catch((error: unknown) => {
-    throw error instanceof OperatorError ? rewordForFile(error, kind, declared[list]) : error;
+    throw rewordError(error, (message) => rewordForFile(message, kind, declared[list]));
   });
   run.report({ changes }, () => describe(changes, kind, isDryRun));
 }
 
-/**
- * Rewords an error of the admin API for the file's author: names entries instead of numbering them,
- * and drops references to the request body.
- */
-function rewordForFile(
-  error: OperatorError,
-  { noun, key }: DeclaredSetKind,
-  entries: unknown,
-): OperatorError {
+/** Changes the message of a command's error, and keeps its code. */
+export function rewordError(error: unknown, reword: (message: string) => string): unknown {
+  if (!(error instanceof OperatorError)) return error;
   const { code, exitCode, message } = error;
-  const title = `${noun.charAt(0).toUpperCase()}${noun.slice(1)}`;
-  const words = message
-    .replace(/^Invalid request body: (Failed to deserialize .* target type: )?/, "")
-    .replace(/^The field 'limits\./, "The field '")
-    .replace(/^(?:schedule|rule)s\[(\d+)\](\.|: )?/, (prefix, index: string) => {
-      const name = Array.isArray(entries) ? entries[Number(index)]?.[key] : undefined;
-      return typeof name === "string" && name !== "" ? `${title} '${name}': ` : prefix;
-    });
+  const words = reword(message);
   return words === message ? error : new OperatorError(code, words, { exitCode });
 }
 
@@ -123,30 +99,11 @@ function describe(
   return `${table}${more}${same === 0 ? "" : `\n\n${rest}`}`;
 }
 
-async function readDeclaration(
-  file: string,
-  { noun, keeps }: DeclaredSetKind,
-): Promise<SetDeclaration> {
-  const { text, damage } = decode(await readFileOrStdin(file));
-  const isJson = /^[{[]\s*(["{}\]]|$)/.test(text);
+async function readDeclaration(file: string, kind: DeclaredSetKind): Promise<SetDeclaration> {
+  const bytes = await readFileOrStdin(file);
   try {
-    const json = isJson ? text : tomlToJson(text);
-    if (damage !== undefined && json.includes(DAMAGED)) throw damage;
-    const whole = json.startsWith("[") ? `{"${noun}s":${json}}` : json;
-    return parseJsonKeepingText(whole, keeps) as SetDeclaration;
+    return parseDeclarationFile(bytes, file, kind);
   } catch (error) {
-    throw usageError(`"${file}" is no ${isJson ? "JSON" : "TOML"}: ${(error as Error).message}`);
-  }
-}
-
-/**
- * Decodes the file as text. An encoding error is returned instead of thrown, since invalid bytes
- * are harmless if they occur only in comments.
- */
-function decode(bytes: Uint8Array): { readonly text: string; readonly damage?: unknown } {
-  try {
-    return { text: decodeText(bytes).trim() };
-  } catch (damage) {
-    return { text: new TextDecoder().decode(bytes).trim(), damage };
+    throw usageError(errorMessage(error));
   }
 }

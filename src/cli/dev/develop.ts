@@ -7,6 +7,7 @@ import { styleText } from "node:util";
 import type { PartitionHost } from "#runtime/partition/index";
 import { CallLog } from "./call-log.ts";
 import { describeLogLine } from "./describe-log-line.ts";
+import { DevRules } from "./dev-rules.ts";
 import { exampleCurlCommand } from "./example-call.ts";
 import {
   findServiceStartCommand,
@@ -291,14 +292,19 @@ class DevSession {
     // With Unix sockets only, services are not registered automatically. The user does that over
     // the sockets.
     if (temporaryNode?.usesUnixSockets === true) return;
+    const admin = addresses.admin.replace(/\/$/, "");
+    const warn = (line: string): void => this.#warn(line);
+    const rules = new DevRules({ folder: this.#options.folder, admin, signal, print, warn });
     for (const port of this.#ports) {
       const service = new ServiceRegistrar({
         uri: `http://localhost:${port}`,
-        admin: addresses.admin.replace(/\/$/, ""),
+        admin,
         noteFile: join(this.#options.folder, STATE_FOLDER, `registered-${port}`),
         signal,
         print,
-        warn: (line) => this.#warn(line),
+        warn,
+        applyRules: () => rules.apply(),
+        whenRulesApplied: () => rules.whenApplied(),
         onThere: () => {
           if (port === this.#port) this.#isRestarting = false;
         },

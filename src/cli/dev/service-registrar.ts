@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { formatRuleChanges } from "#core/api-types/registry";
 import { LocalHandlerMonitor } from "#libraries/endpoint/local-handlers";
 import {
   findRegisteredServices,
@@ -28,6 +29,10 @@ export interface ServiceRegistrarOptions {
   readonly noteFile: string;
   /** Called when the service starts to respond, for the first time or after it was down. */
   readonly onThere: () => void;
+  /** Applies the rules of code and file, and deletes those that are gone from both. */
+  readonly applyRules: () => Promise<unknown>;
+  /** Resolves once the rules file is in force, so that no call starts before that. */
+  readonly whenRulesApplied: () => Promise<unknown>;
   /** Called once, with the services of the first registration. */
   readonly onFirst: (services: readonly RegisteredServiceInfo[]) => void;
 }
@@ -212,11 +217,12 @@ export class ServiceRegistrar {
   ): Promise<void> {
     const { signal, uri, print, warn, onFirst } = this.#options;
     const digest = createHash("sha256").update(`${sdk} ${served}`).digest("hex");
+    await this.#options.whenRulesApplied();
     const known = this.#registered === undefined ? await this.#findKnown(digest) : [];
     const result =
       known.length > 0
-        ? ({ kind: "registered", services: known } as const)
-        : await registerDeployment({ ...this.#options, usesHttp1 }, true);
+        ? ({ kind: "registered", services: known, rule_changes: [] } as const)
+        : await registerDeployment({ ...this.#options, usesHttp1 }, true, { apply_rules: true });
     if (signal.aborted) return;
     if (result.kind !== "registered") {
       warn(`The service at ${uri} could not be registered: ${result.reason}`);
@@ -228,8 +234,15 @@ export class ServiceRegistrar {
     const isFirst = this.#registered === undefined;
     this.#registered = served;
     this.#note(digest);
+    // The node keeps a rule that rules.toml overrides, which needs no line.
+    const changes = result.rule_changes?.filter(({ change }) => change !== "kept");
+    for (const line of formatRuleChanges(changes)) print(line);
+    await this.#options.applyRules();
+    // Read the services again, since their reports depend on the rules.
+    const current = await findRegisteredServices(this.#options).catch(() => []);
+    if (signal.aborted) return;
     print(`Registered ${uri}: ${formatServiceList(result.services)}`);
-    printMetadataEffects(result.services, this.#options);
+    printMetadataEffects(current.length > 0 ? current : result.services, this.#options);
     if (isFirst) onFirst(result.services);
     await this.#retryCalls();
   }

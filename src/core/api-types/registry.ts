@@ -3,6 +3,7 @@
 import type { ExpiryForecast } from "./expiry.ts";
 import type { ReleaseReply, ReleaseSummary } from "./releases.ts";
 import type { SkippedCalls } from "./replay-check.ts";
+import type { DeclaredSetChange } from "./schedules.ts";
 
 /**
  * A handler, as the admin API returns it. Members not listed here are the service settings that the
@@ -28,7 +29,10 @@ export interface ServiceNameAndRevision {
 
 /** One effect of a service's metadata, in words. */
 export interface MetadataEffect {
-  /** The service, such as `Chat`, or `Chat/say` if the effect applies only to that handler. */
+  /**
+   * The service, such as `Chat`, or `Chat/say` if the effect applies only to that handler. A rule
+   * that the service declares is `Rule model`.
+   */
   readonly subject: string;
   /** The effect in words, such as "state expires after 6 minutes without a write". */
   readonly text: string;
@@ -61,7 +65,7 @@ interface MissedCalls {
 }
 
 /**
- * Returns the lines to print after a registration. A warning that several services share appears
+ * Returns the lines to print after a registration. A line that several services share appears
  * once.
  */
 export function formatMetadataReports(
@@ -71,12 +75,31 @@ export function formatMetadataReports(
   for (const { name = "the service", missed_calls: missed } of services) {
     if (missed !== undefined) warnings.add(describeMissedCalls(name, missed));
   }
+  const effects = services.flatMap((service) => service.in_force ?? []);
   return {
-    inForce: services
-      .flatMap((service) => service.in_force ?? [])
-      .map(({ subject, text }) => `${subject}: ${text}`),
+    inForce: [...new Set(effects.map(({ subject, text }) => `${subject}: ${text}`))],
     warnings: [...warnings].map((text) => `Warning: ${text}`),
   };
+}
+
+/** The effect of a registration on one rule. A rule that is `kept` differs from its declaration. */
+export interface RuleChange extends Omit<DeclaredSetChange, "change"> {
+  readonly change: DeclaredSetChange["change"] | "kept";
+  /** Why the rule is kept. */
+  readonly reason?: string;
+}
+
+/** Returns a line for each rule whose declaration differed from the stored rule. */
+export function formatRuleChanges(
+  changes: readonly RuleChange[] = [],
+  verb: "is" | "will be" = "is",
+): readonly string[] {
+  return changes.flatMap(({ name, change, fields: all = [], reason }) => {
+    const fields = all.filter((field) => field !== "set").join(", ");
+    if (change === "kept") return `The rule ${name} keeps its ${fields}: ${reason}`;
+    if (change === "changed") return fields ? `The rule ${name} ${verb} changed: ${fields}` : [];
+    return change === "unchanged" ? [] : `The rule ${name} ${verb} ${change}`;
+  });
 }
 
 function describeMissedCalls(service: string, { metadata, count }: MissedCalls): string {
@@ -122,6 +145,8 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
   readonly release?: Release | undefined;
   /** The calls that `require_replay` did not check. Present only if the request has that field. */
   readonly skipped_calls?: readonly SkippedCalls[] | undefined;
+  /** What happened to each rule. Present only if the registration has applied rules. */
+  readonly rule_changes?: readonly RuleChange[] | undefined;
 }
 
 /** The Google ID tokens that requests to a deployment carry. */

@@ -21,7 +21,9 @@ export const SERVICE_NOTICES = {
     component: "partition",
     severity: "notice",
     meaning: "Rules and handlers do not name the same limit or unit, so it limits nothing",
-    action: 'Correct the rule with "stet rules set", or the metadata of the handler',
+    action:
+      'Correct the rule with "stet rules set", or the metadata of the handler. ' +
+      "To set the rules that code declares, register it with --apply-rules",
   },
   TEMPLATE_UNMATCHED: {
     component: "partition",

@@ -1,5 +1,7 @@
 /** Keeps the deployment of `stet connect` registered, and never disturbs a gradual release. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { formatRuleChanges } from "#core/api-types/registry";
+import { blameRulesFile } from "#platform/config/declaration-file";
 import type { AdminFailure, AdminOptions } from "./admin-request.ts";
 import type { LocalHandlerMonitor } from "./local-handlers.ts";
 import {
@@ -32,6 +34,8 @@ export interface RegistrarOptions extends AdminOptions {
    */
   readonly release: object | undefined;
   readonly isBreakingAllowed: boolean;
+  /** Set with `--apply-rules`, to the entries of the rules file. */
+  readonly rules?: readonly unknown[] | undefined;
   readonly print: (line: string) => void;
   /** Prints a warning that the user should act on. */
   readonly warn: (line: string) => void;
@@ -159,14 +163,14 @@ export class ConnectRegistrar {
       return undefined;
     }
     // If several processes start a release concurrently, only the first changes anything.
+    const gradual = release && { release, metadata: CANARY_METADATA };
+    const isReplacing = isForced && release === undefined;
+    const fields = { breaking: isBreakingAllowed, ...gradual };
+    // A plain restart applies no rules, so that it cannot undo what an operator has set since.
     const result =
-      release === undefined
-        ? await registerDeployment(this.#target, isForced, { breaking: isBreakingAllowed })
-        : await registerDeployment(this.#target, false, {
-            release,
-            breaking: isBreakingAllowed,
-            metadata: CANARY_METADATA,
-          });
+      role.kind === "unregistered" || isReplacing
+        ? await this.#registerWithRules(isReplacing, fields)
+        : await registerDeployment(this.#target, false, fields);
     if (result.kind !== "registered") return result;
     if (release !== undefined) return this.#reportRelease(result);
     for (const { deployment_id: id } of role.kind === "unregistered" ? role.running : [])
@@ -286,10 +290,21 @@ export class ConnectRegistrar {
       return { kind: "refused", reason: "the deployment was removed" };
     const fields = role.kind === "promoted" ? { metadata: CANARY_METADATA } : {};
     for (let count = 0; count < OTHERS_MAX; count++) {
-      const result = await registerDeployment(this.#target, true, fields);
+      const result = await this.#registerWithRules(true, fields);
       if (result.kind !== "registered" || !this.#differs(result.services)) return result;
     }
     return OTHERS_DIFFER;
+  }
+
+  async #registerWithRules(isForced: boolean, fields: object): Promise<RegistrationResult> {
+    const { rules, print, warn } = this.#options;
+    const ruleFields = rules && { apply_rules: true, rules };
+    const result = await registerDeployment(this.#target, isForced, { ...fields, ...ruleFields });
+    if (rules === undefined) return result;
+    if ("reason" in result) return { ...result, reason: blameRulesFile(result.reason, rules) };
+    if (result.rule_changes === undefined) warn("This node is too old for --apply-rules: no rule is set");
+    for (const line of formatRuleChanges(result.rule_changes)) print(line);
+    return result;
   }
 
   #differs(services: readonly RegisteredServiceInfo[]): boolean {

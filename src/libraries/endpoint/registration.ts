@@ -2,7 +2,7 @@
  * Registers a deployment through the admin API, and compares it with the handlers that are served.
  */
 
-import { formatMetadataReports, type ServiceMetadataReport } from "#core/api-types/registry";
+import { formatMetadataReports, type RuleChange, type ServiceMetadataReport } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { type AdminFailure, type AdminOptions, requestAdmin } from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
@@ -20,6 +20,8 @@ export interface SuccessfulRegistration {
   readonly services: readonly RegisteredServiceInfo[];
   /** The gradual release, if the deployment was registered with a share of the traffic. */
   readonly release?: ReleaseReply | undefined;
+  /** Present if the node has applied rules. */
+  readonly rule_changes?: readonly RuleChange[] | undefined;
 }
 
 export type RegistrationResult = SuccessfulRegistration | AdminFailure;
@@ -46,14 +48,15 @@ export async function registerDeployment(
   isForced: boolean,
   fields: object = {},
 ): Promise<RegistrationResult> {
-  const answer = await requestAdmin<Pick<SuccessfulRegistration, "services" | "release">>(options, {
+  const answer = await requestAdmin<Pick<SuccessfulRegistration, "services" | "release" | "rule_changes">>(options, {
     path: "/deployments",
     json: { uri: options.uri, use_http_11: options.usesHttp1, force: isForced, ...fields },
     list: "services",
   });
   if (answer.kind !== "answered") return answer;
-  const { services, release } = answer.body;
-  return { kind: "registered", isNew: answer.status === CREATED || isForced, services, release };
+  const { services, release, rule_changes } = answer.body;
+  const isNew = answer.status === CREATED || isForced;
+  return { kind: "registered", isNew, services, release, rule_changes };
 }
 
 /** Returns the services whose newest revision is registered at an address, if there are any. */

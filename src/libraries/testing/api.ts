@@ -61,8 +61,10 @@ export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
    * it or its caller has a timeout and the process has no pending timer or connection.
    */
   readonly hangsAfter?: Span;
-  /** Flow-control rules that apply from the start. */
+  /** Flow-control rules that apply from the start. They win over those of the code and the file. */
   readonly rules?: TestRules;
+  /** The path of a rules file, such as `rules.toml`. Its rules win over those of the code. */
+  readonly rulesFile?: string | undefined;
   readonly settings?: TestSettings;
   readonly ports?: TestPortNumbers;
   /**

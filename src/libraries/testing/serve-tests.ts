@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import process from "node:process";
-import type { Fate, HandlerMessage, TestServerOptions } from "./api.ts";
+import type { Fate, HandlerMessage, TestRules, TestServerOptions } from "./api.ts";
 import { TestServer } from "./test-server.ts";
 
 /** The JSON body of a request to the control port. */
@@ -11,6 +11,7 @@ interface ControlRequest {
   readonly stop?: boolean;
   readonly run?: boolean;
   readonly interrupt?: number | null;
+  readonly rules?: unknown;
 }
 
 const HOST = "127.0.0.1";
@@ -83,11 +84,14 @@ class TestControl {
       case "POST /faults":
         this.#interrupted = body.interrupt ?? undefined;
         return JSON.stringify({ interrupt: this.#interrupted ?? null });
+      case "POST /rules":
+        await this.#running.setRules(checkRules(body.rules));
+        break;
       case "POST /reset":
         await this.#reset();
         break;
       default:
-        throw new Error("There are GET and POST /time, GET and POST /faults, and POST /reset");
+        throw new Error("There are GET and POST /time and /faults, POST /rules, and POST /reset");
     }
     return JSON.stringify({ now: this.#running.time.now().toISOString() });
   }
@@ -135,6 +139,12 @@ async function readControlRequest(request: IncomingMessage): Promise<ControlRequ
     parts.push(part);
   }
   return bytes === 0 ? {} : (JSON.parse(Buffer.concat(parts).toString()) as ControlRequest);
+}
+
+function checkRules(rules: unknown): TestRules {
+  const isMap = (value: unknown) => Object(value) === value && !Array.isArray(value);
+  if (isMap(rules) && Object.values(rules as object).every(isMap)) return rules as TestRules;
+  throw new Error('Send rules by their patterns: {"rules": {"model/*": {"concurrency": 1}}}');
 }
 
 function portOf(url: string): number {

@@ -79,6 +79,7 @@ export class TestMachine {
       }),
       conditions: this.#conditions,
       version: VERSION,
+      appliesRulesByDefault: true,
       world: {
         clock: time,
         scheduler: time,

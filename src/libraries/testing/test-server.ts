@@ -11,6 +11,7 @@ import {
   type ServiceMetadataReport,
 } from "#core/api-types/registry";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
+import { readRulesFile } from "#platform/config/declaration-file";
 import { createTransport } from "#runtime/invoker/index";
 import { createPartitionScanner } from "#runtime/partition/index";
 import type {
@@ -24,6 +25,7 @@ import type {
   TimeControl,
   UntypedState,
 } from "./api.ts";
+import { replaceRuleSet } from "../endpoint/rule-set.ts";
 import { refuseFakeTimers } from "./fake-timers.ts";
 import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
 import { HangDetector } from "./hangs.ts";
@@ -49,6 +51,7 @@ export class TestServer {
   readonly time: TimeControl;
   readonly #machine: TestMachine;
   readonly #ingress: Ingress | undefined;
+  readonly #fileRules: readonly unknown[];
   readonly #close: () => Promise<void>;
 
   private constructor(
@@ -56,12 +59,14 @@ export class TestServer {
     parts: {
       readonly time: TimeControl;
       readonly ingress: Ingress | undefined;
+      readonly fileRules: readonly unknown[];
       readonly close: () => Promise<void>;
     },
   ) {
     this.#machine = machine;
     this.time = parts.time;
     this.#ingress = parts.ingress;
+    this.#fileRules = parts.fileRules;
     this.#close = parts.close;
   }
 
@@ -80,6 +85,7 @@ export class TestServer {
     if (options.alwaysReplay === true) setup.alwaysReplay();
     if (options.disableRetries === true) setup.disableRetries();
     const { settings } = setup.withEnvironment(options.settings ?? {});
+    const fileRules = readRules(options.rulesFile);
     const gate = responseGateOf(options);
     const copies = await findSdks(services);
     refuseFakeTimers(copies);
@@ -119,7 +125,8 @@ export class TestServer {
       const { addresses } = machine.node;
       closers.push(registerTestServerPorts([addresses.ingress, addresses.admin]));
       for (const uri of uris) await register(addresses.admin, uri);
-      const ofRules = options.rules ? await applyRules(addresses.admin, options.rules) : {};
+      const hasRules = options.rules !== undefined || fileRules.length > 0;
+      const ofRules = hasRules ? await applyRules(addresses.admin, options.rules ?? {}, fileRules) : {};
       for (const line of await readWarnings(addresses.admin, ofRules)) machine.note(line);
       const ingress = (await loadSdkClientsPackage(copies))?.connect({ url: addresses.ingress });
       const control = new ServerTimeControl({
@@ -128,7 +135,7 @@ export class TestServer {
         hangs,
         onWait: () => gate?.noteRequest(),
       });
-      return new TestServer(machine, { time: control, ingress, close });
+      return new TestServer(machine, { time: control, ingress, fileRules, close });
     } catch (error) {
       await close();
       throw error;
@@ -213,11 +220,11 @@ export class TestServer {
   }
 
   /**
-   * Replaces the flow-control rules that the test has set so far. They are in effect when this
-   * resolves.
+   * Replaces the flow-control rules that the test has set so far. For other patterns, the rules
+   * of the code and of `rulesFile` apply. All are in effect when this resolves.
    */
   async setRules(rules: TestRules): Promise<void> {
-    const report = await applyRules(this.#machine.node.addresses.admin, rules);
+    const report = await applyRules(this.#machine.node.addresses.admin, rules, this.#fileRules);
     for (const line of formatMetadataReports([report]).warnings) this.#machine.note(line);
   }
 
@@ -248,16 +255,28 @@ async function register(adminUrl: string, uri: string): Promise<void> {
   if (!response.ok) throw new Error(`Services at ${uri} cannot be registered: ${text}`);
 }
 
-async function applyRules(adminUrl: string, rules: TestRules): Promise<ServiceMetadataReport> {
-  const declared = Object.entries(rules).map(([pattern, limits]) => ({ ...limits, pattern }));
-  const response = await fetch(new URL("stet/rule-sets/test?replace=true", adminUrl), {
-    method: "PUT",
-    headers: { "content-type": "application/json" },
-    body: JSON.stringify({ rules: declared }),
-  });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`The rules cannot be set: ${text}`);
-  return JSON.parse(text);
+function readRules(path: string | undefined): readonly unknown[] {
+  const rules = path === undefined ? [] : readRulesFile(path);
+  if (rules === undefined) throw new Error(`The rules file "${path}" does not exist`);
+  return rules;
+}
+
+/**
+ * Sets the rules of the test, of the file and of the code in one write. For the same pattern, they
+ * win in that order.
+ */
+async function applyRules(
+  adminUrl: string,
+  own: TestRules,
+  ofFile: readonly unknown[],
+): Promise<ServiceMetadataReport> {
+  const rules = [
+    ...ofFile.filter((rule) => !Object.hasOwn(own, Object(rule).pattern)),
+    ...Object.entries(own).map(([pattern, limits]) => ({ ...limits, pattern })),
+  ];
+  const result = await replaceRuleSet(adminUrl, "test", rules);
+  if ("reason" in result) throw new Error(`The rules cannot be set: ${result.reason}`);
+  return result;
 }
 
 /**

@@ -83,6 +83,7 @@ export async function openAdmin(
     copies: parts.copies,
     partitions: host,
     queryTimeoutMs: admin.queryTimeoutMs,
+    appliesRulesByDefault: parts.appliesRulesByDefault,
     ...createCallSender({
       findProviderToken: parts.access.oidc?.findToken,
       requestBytesMax: configuration.ingress.requestBytesMax,

@@ -1,5 +1,4 @@
 /** Describes in words what a service's metadata does, including the changes that operators made. */
-import { formatDuration } from "#base/duration";
 import type { MetadataEffect } from "#core/api-types/registry";
 import {
   type CostAmountsTemplate,
@@ -7,7 +6,6 @@ import {
   readConcurrencyAndRates,
 } from "#core/model/flow/flow-metadata";
 import type { HandlerGroupSettings } from "#core/model/flow/group-metadata";
-import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
 import type { ScopeRule } from "#core/model/services/calling-handler";
 import {
   LISTED_NAMES_MAX,
@@ -18,17 +16,11 @@ import {
   printTemplate,
 } from "./limit-rules.ts";
 import { objectSettingsOf } from "./object-settings.ts";
+import { counted, inWords, listRuleLimits, present } from "./rule-words.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
 import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
-const TIME_WORDS: Readonly<Record<string, string>> = {
-  d: "day",
-  h: "hour",
-  m: "minute",
-  s: "second",
-  ms: "millisecond",
-};
 const SINGLETONS = {
   join: "a new call gets the result of the unfinished one",
   refuse: "a new call fails with 409 while another is unfinished",
@@ -58,21 +50,6 @@ export function describeEffectiveSettings(
         .map((text) => ({ subject: `${service.name}/${name}`, text })),
     ),
   ];
-}
-
-/** Formats a duration in words, such as `1 day 12 hours`. */
-function inWords(ms: number): string {
-  return formatDuration(ms).replace(/(\d+)([a-z]+)/g, (_, count: string, unit: string) =>
-    counted(Number(count), TIME_WORDS[unit] ?? unit),
-  );
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}
-
-function present(...texts: readonly (string | false | undefined)[]): readonly string[] {
-  return texts.filter((text) => typeof text === "string");
 }
 
 function describeObjects(service: StoredService): readonly string[] {
@@ -114,13 +91,7 @@ function describeShortForms(service: StoredService, rules: LimitRuleMatcher | un
       return [`the rule ${pattern} replaces stet.concurrency and stet.rate${state}`];
     }
     const { concurrency, rates = [] } = short;
-    return present(
-      concurrency !== undefined && `at most ${counted(concurrency, "call")} at a time`,
-      ...readFlowSettings({ rates }).rates.map(({ count, unit, periodMs }) => {
-        const amount = unit === CALLS_UNIT ? counted(count, "start") : `${count} ${unit}`;
-        return `at most ${amount} in ${inWords(periodMs)}`;
-      }),
-    );
+    return listRuleLimits({ concurrency, flow: { rates } });
   });
 }
 

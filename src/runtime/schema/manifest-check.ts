@@ -9,6 +9,7 @@ import {
 import { findJsonSchemaProblem } from "./json-schema-check.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { findServiceMetadataProblems } from "./service-flow.ts";
+import { findDeclaredRuleConflict } from "./service-rules.ts";
 
 const SERVICE_TYPE_NAMES = {
   service: "Service",
@@ -38,6 +39,8 @@ export function checkManifestServices(
     if (problem !== undefined) refuse(problem);
     checked.set(service.name, stored);
   }
+  const conflict = findDeclaredRuleConflict(checked.values());
+  if (conflict !== undefined) refuse(conflict);
   return [...checked.values()];
 }
 

@@ -5,6 +5,7 @@
 
 import { shortenText } from "#core/model/encoding/shorten-text";
 import { compileTemplate } from "#core/model/flow/call-template";
+import { RULES_METADATA } from "#core/model/flow/declared-rules";
 import { FLOW_METADATA, flowForCallWithoutInput } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
@@ -21,6 +22,7 @@ export const KNOWN_METADATA_NAMES: readonly string[] = [
   ...Object.values(OBJECT_METADATA),
   SCOPE_METADATA,
   ABOUT_METADATA,
+  RULES_METADATA,
 ];
 /**
  * Matches `stet.*` names, including those with the wrong case or another separator than the dot.

@@ -6,6 +6,7 @@ import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
   changeFlowSettings,
   checkFlowSettings,
+  FLOW_FIELDS,
   type FlowChanges,
   FlowSettingError,
   type FlowSettings,
@@ -102,6 +103,20 @@ export function writtenPatternOf({
   written,
 }: Pick<FlowRule, "pattern" | "written">): string {
   return written ?? pattern;
+}
+
+/** The fields of a rule that decide what it limits. */
+export type RuleLimitFields = Pick<FlowRule, "concurrency" | "flow" | "disabled">;
+
+/** Returns the names of the limits in which two rules differ, as a rules file spells them. */
+export function findDifferentLimits(one: RuleLimitFields, other: RuleLimitFields): string[] {
+  const [left, right] = [
+    { ...one, ...one.flow },
+    { ...other, ...other.flow },
+  ];
+  return (["concurrency", ...FLOW_FIELDS, "disabled"] as const).filter(
+    (field) => !isDeepStrictEqual(left[field], right[field]),
+  );
 }
 
 /** Returns the problem with a pattern, or undefined if the pattern is valid. */

@@ -1,5 +1,6 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
+import type { RuleChange } from "#core/api-types/registry";
 import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { ServerError } from "#core/errors/index";
 import { changeFlowSettings } from "#core/model/index";
@@ -19,7 +20,7 @@ import {
   type RuleWrite,
   withQueuePaused,
 } from "./rule-document.ts";
-import { applyRuleSet, type RuleSet } from "./rule-sets.ts";
+import { applyDeploymentRules, applyRuleSet, type DeploymentRules, type RuleSet } from "./rule-sets.ts";
 
 /**
  * Holds the cluster's flow control rules. They are stored in one document, which is changed by
@@ -101,13 +102,30 @@ export class RuleRegistry {
     set: RuleSet,
     { isDryRun }: { readonly isDryRun: boolean },
   ): Promise<{ readonly document: RuleDocument; readonly changes: readonly DeclaredSetChange[] }> {
-    if (!formatAllows(this.#format(), "flow-control")) {
-      const text = 'Rules can be applied from a file after "stet cluster finish-upgrade"';
-      throw new ServerError("UPGRADE_UNFINISHED", text);
-    }
+    this.#requireFlowControl();
     const nowMs = this.#clock.nowMs();
+    const rules = this.#storable(set.rules);
+    const ofCode = set.ofCode && this.#storable(set.ofCode);
     return this.#document.change((present) => {
-      const result = applyRuleSet(present, { ...set, rules: this.#storable(set.rules) }, nowMs);
+      const result = applyRuleSet(present, { ...set, rules, ofCode }, nowMs);
+      return { content: isDryRun ? present : result.document, result };
+    });
+  }
+
+  /**
+   * Atomically sets the rules that come with a registration. A dry run only reports the changes.
+   *
+   * @throws ServerError `UPGRADE_UNFINISHED`, or any error of `applyDeploymentRules`
+   */
+  async applyWithDeployment(
+    given: DeploymentRules,
+    { isDryRun }: { readonly isDryRun: boolean },
+  ): Promise<{ readonly document: RuleDocument; readonly changes: readonly RuleChange[] }> {
+    this.#requireFlowControl();
+    const nowMs = this.#clock.nowMs();
+    const [ofCode, ofFile] = [this.#storable(given.ofCode), this.#storable(given.ofFile)];
+    return this.#document.change((present) => {
+      const result = applyDeploymentRules(present, { ...given, ofCode, ofFile }, nowMs);
       return { content: isDryRun ? present : result.document, result };
     });
   }
@@ -146,6 +164,12 @@ export class RuleRegistry {
   #storable<T extends Pick<RuleWrite, "written">>(writes: readonly T[]): readonly T[] {
     if (formatAllows(this.#format(), "written-patterns")) return writes;
     return writes.map((write) => ({ ...write, written: undefined }));
+  }
+
+  #requireFlowControl(): void {
+    if (formatAllows(this.#format(), "flow-control")) return;
+    const text = 'Rules can be applied from a file after "stet cluster finish-upgrade"';
+    throw new ServerError("UPGRADE_UNFINISHED", text);
   }
 
   #checkFormat(writes: readonly RuleWrite[]): void {

@@ -1,7 +1,9 @@
-/** Makes the rules of a set equal to those that a file declares. */
+/** Makes stored rules equal to those that a file or the code declares. */
 import { isDeepStrictEqual } from "node:util";
+import type { RuleChange } from "#core/api-types/registry";
 import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { ServerError } from "#core/errors/index";
+import { RULES_METADATA } from "#core/model/flow/declared-rules";
 import { FLOW_FIELDS } from "#core/model/index";
 import {
   deleteRules,
@@ -12,10 +14,26 @@ import {
   writtenPatternOf,
 } from "./rule-document.ts";
 
+/** A complete rule: a field that it omits is removed from the stored rule. */
+export type RuleDeclaration = Omit<RuleWrite, "precondition" | "set">;
+
+/** The rules that come with a registration. */
+export interface DeploymentRules {
+  readonly ofCode: readonly RuleDeclaration[];
+  /** These rules win over those of the code. */
+  readonly ofFile: readonly RuleDeclaration[];
+  /** If set, only missing rules are created, and the others are kept for this reason. */
+  readonly keepReason: string | undefined;
+}
+
 export interface RuleSet {
   readonly name: string;
-  /** Each rule is complete: a field that it omits is removed from the stored rule. */
-  readonly rules: readonly Omit<RuleWrite, "precondition" | "set">[];
+  readonly rules: readonly RuleDeclaration[];
+  /**
+   * The rules that services declare. If given, those for other patterns than the set's replace the
+   * set `stet.rules` in the same write.
+   */
+  readonly ofCode?: readonly RuleDeclaration[] | undefined;
   /** Allows the set to take over rules from other sets, and to be empty. */
   readonly isReplacing: boolean;
 }
@@ -34,33 +52,77 @@ export function applyRuleSet(
   nowMs: number,
 ): { readonly document: RuleDocument; readonly changes: readonly DeclaredSetChange[] } {
   const before = new Map(document.rules.map((rule) => [rule.pattern, rule]));
-  const declared = new Set<string>();
+  const declared = distinctPatternsOf(set.rules);
   for (const rule of set.rules) {
     const [{ pattern }, name] = [rule, writtenPatternOf(rule)];
-    if (declared.has(pattern)) refuse(`The rule '${name}' is declared twice`);
-    declared.add(pattern);
     const owner = before.get(pattern)?.set ?? set.name;
     if (owner !== set.name && !set.isReplacing) {
       refuse(`The rule '${name}' belongs to the set '${owner}'. Use replace to take it over`);
     }
   }
+  const ofCode = set.ofCode?.filter(({ pattern }) => !declared.has(pattern)) ?? [];
+  const names = set.ofCode === undefined ? [set.name] : [set.name, RULES_METADATA];
+  const wanted = new Set([...declared, ...ofCode.map(({ pattern }) => pattern)]);
   const gone = document.rules.filter(
-    (rule) => rule.set === set.name && !declared.has(rule.pattern),
+    (rule) => rule.set !== undefined && names.includes(rule.set) && !wanted.has(rule.pattern),
   );
   if (declared.size === 0 && gone.length > 0 && !set.isReplacing) {
     refuse(`No rule is declared. Use replace to delete all rules of the set '${set.name}'`);
   }
   const deletions = gone.map(({ pattern }) => ({ pattern, expectedVersion: undefined }));
-  const writes = set.rules.map((rule): RuleWrite => {
-    const flow = { ...NO_FLOW, ...rule.flow };
-    return { ...rule, flow, set: set.name, precondition: { kind: "none" } };
-  });
+  const writes = [
+    ...set.rules.map((rule) => writeOf(rule, set.name)),
+    ...ofCode.map((rule) => writeOf(rule, RULES_METADATA)),
+  ];
   const after = putRules(deleteRules(document, deletions).document, writes, nowMs);
   const changes = [
     ...after.rules.map((rule) => compare(before.get(rule.pattern), rule)),
     ...gone.map((rule) => ({ name: writtenPatternOf(rule), change: "deleted" }) as const),
   ];
   return { document: after.document, changes };
+}
+
+/**
+ * Atomically writes the rules that come with a registration. It deletes none, and moves none to
+ * another set. A file wins over code, so the code does not change a rule that belongs to a set.
+ *
+ * @throws ServerError any error of `putRules`
+ */
+export function applyDeploymentRules(
+  document: RuleDocument,
+  { ofCode, ofFile, keepReason }: DeploymentRules,
+  nowMs: number,
+): { readonly document: RuleDocument; readonly changes: readonly RuleChange[] } {
+  const before = new Map(document.rules.map((rule) => [rule.pattern, rule]));
+  const inFile = distinctPatternsOf(ofFile);
+  const writes = [...ofCode.filter(({ pattern }) => !inFile.has(pattern)), ...ofFile].map((rule) => {
+    const description = rule.description ?? before.get(rule.pattern)?.description;
+    return writeOf({ ...rule, description }, undefined);
+  });
+  const changes = putRules(document, writes, nowMs).rules.map((rule): RuleChange => {
+    const change = compare(before.get(rule.pattern), rule);
+    const { set = RULES_METADATA, pattern } = rule;
+    const isOwned = set !== RULES_METADATA && !inFile.has(pattern);
+    const reason = isOwned ? `it belongs to the set ${set}` : keepReason;
+    return change.change === "changed" && reason ? { ...change, change: "kept", reason } : change;
+  });
+  const allowed = writes.filter((_, at) => changes[at]?.change !== "kept");
+  return { document: putRules(document, allowed, nowMs).document, changes };
+}
+
+function distinctPatternsOf(rules: readonly RuleDeclaration[]): ReadonlySet<string> {
+  const patterns = new Set<string>();
+  for (const rule of rules) {
+    if (patterns.has(rule.pattern)) refuse(`The rule '${writtenPatternOf(rule)}' is declared twice`);
+    patterns.add(rule.pattern);
+  }
+  return patterns;
+}
+
+function writeOf(rule: RuleDeclaration, set: string | undefined): RuleWrite {
+  const { pattern, written, concurrency, description, disabled } = rule;
+  const fields = { pattern, written, concurrency, description, disabled };
+  return { ...fields, flow: { ...NO_FLOW, ...rule.flow }, set, precondition: { kind: "none" } };
 }
 
 function compare(before: FlowRule | undefined, after: FlowRule): DeclaredSetChange {

@@ -19,6 +19,7 @@ import type { LimitRule } from "#core/state-machine/index";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { findScopeProblems, SCOPE_METADATA } from "./scope-rule.ts";
+import { findDeclaredRuleProblems } from "./service-rules.ts";
 
 /**
  * Compiles the flow control settings of a handler. Earlier versions stored metadata without
@@ -133,7 +134,7 @@ export function findServiceMetadataProblems(service: StoredService): readonly st
       found.add(`stet.${field} of the ${where} is wrong: ${problem}`);
     });
   }
-  return [...found];
+  return [...found, ...findDeclaredRuleProblems(service)];
 }
 
 /**

@@ -11,6 +11,7 @@ import { findAmbiguousTemplateFields, findIneffectiveMetadata } from "./metadata
 import type { FlowRule, RuleDocument } from "./rule-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { findServiceMetadataProblems } from "./service-flow.ts";
+import { describeDeclaredRules } from "./service-rules.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
 
 const WARNINGS_MAX = 50;
@@ -28,6 +29,8 @@ const RULE_WARNINGS_MAX = 5;
 export class ServiceMetadataReports {
   readonly #snapshot: SchemaSnapshot;
   readonly #rules: LimitRuleMatcher | undefined;
+  /** The stored rules by their patterns. */
+  readonly #stored: ReadonlyMap<string, FlowRule> | undefined;
   readonly unmatched: readonly UnmatchedLimit[];
 
   /**
@@ -43,7 +46,10 @@ export class ServiceMetadataReports {
     const all = [...snapshot.latestRevisions(), ...planned];
     const services = [...new Map(all.map(({ service }) => [service.name, service])).values()];
     this.#rules = rules && new LimitRuleMatcher(services, rules);
-    this.unmatched = this.#rules ? findUnmatchedLimits(services, this.#rules) : [];
+    this.#stored = rules && new Map(rules.map((rule) => [rule.pattern, rule]));
+    const canaries = canaryDeploymentsOf(snapshot.document).flatMap((each) => each.services);
+    const declaring = [...services, ...canaries];
+    this.unmatched = this.#rules ? findUnmatchedLimits(services, this.#rules, declaring) : [];
   }
 
   /**
@@ -53,7 +59,12 @@ export class ServiceMetadataReports {
   of(revision: ServiceRevision): ServiceMetadataReport {
     const { service } = revision;
     const isInForce = this.#snapshot.allowsFlow?.() !== false;
-    const inForce = isInForce ? describeEffectiveSettings(service, this.#rules) : [];
+    const inForce = isInForce
+      ? [
+          ...describeEffectiveSettings(service, this.#rules),
+          ...describeDeclaredRules(service, this.#stored),
+        ]
+      : [];
     const warnings = [
       ...findServiceMetadataProblems(service),
       ...findContractMismatches(service, this.#snapshot.contracts?.get(service.name)),

@@ -5,10 +5,11 @@
  * A rule can also apply through a call's scope or a permit, which metadata does not show. So a rule
  * whose first path component starts no handler's limit may be meant for a scope, and any handler's
  * cost may count against it. An operator marks a rule as meant for permits by writing "permit" in
- * its description.
+ * its description. Permits may also use a rule that code declares in `stet.rules`, and its units.
  */
 import type { HandlerFlow } from "#core/model/flow/flow-metadata";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
+import { readFlowSettings } from "#core/model/index";
 import { suggestKey } from "#platform/config/suggestion";
 import {
   LISTED_NAMES_MAX,
@@ -19,8 +20,10 @@ import {
   type StoredOrImpliedRule,
   templateToGlob,
 } from "./limit-rules.ts";
+import { writtenPatternOf } from "./rule-document.ts";
 import type { StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
+import { declaredRulesOf } from "./service-rules.ts";
 
 export interface UnmatchedLimit {
   /** The warning: what has no effect, what was probably meant, and what to do. */
@@ -66,10 +69,13 @@ const COMPARED_ROOTS_MAX = 500;
 const FOR_PERMITS = /permit/i;
 const PERMITS_ADVICE = 'If permits use the rule, put the word "permits" into its description';
 
+/** @param declaring the services whose `stet.rules` count, including those of running releases */
 export function findUnmatchedLimits(
   services: readonly StoredService[],
   rules: LimitRuleMatcher,
+  declaring: readonly StoredService[],
 ): readonly UnmatchedLimit[] {
+  const declared = summarizeDeclaredRules(declaring);
   const uses = services.flatMap((service) => usesOf(service, rules));
   const byLevel = Map.groupBy(
     uses.flatMap((use) => use.levels.map((level) => ({ level, use }))),
@@ -97,7 +103,12 @@ export function findUnmatchedLimits(
   }
   const ofRules = rules.all.flatMap((rule) => {
     const { disabled = false, description = "" } = rule.stored ?? {};
-    if (disabled || FOR_PERMITS.test(description)) return [];
+    if (disabled || FOR_PERMITS.test(description) || declared.patterns.has(rule.pattern)) return [];
+    const units = declared.unitsByRoot.get(rule.parts[0] ?? "");
+    if (units !== undefined) {
+      const reach = reachOf(rule);
+      return checkUnits(rule, { ...reach, units: [...new Set([...reach.units, ...units])] });
+    }
     return (byRule.has(rule) ? undefined : checkPattern(rule)) ?? checkUnits(rule, reachOf(rule));
   });
   const reported = new Set(ofRules.flatMap((found) => found.rules));
@@ -105,12 +116,49 @@ export function findUnmatchedLimits(
     rules.all.filter((rule) => !byRule.has(rule)),
     ({ parts }) => parts[0] ?? "",
   );
+  const missing = findMissingRules(declared.patterns, rules);
+  const lacksDeclaredRule = ({ limit: [root] = [] }: Use) =>
+    root !== undefined && missing.some(({ name }) => name.split("/")[0] === templateToGlob(root));
   const ofUses = uses.flatMap((use) => [
-    ...checkLimit(use, unused),
+    ...(lacksDeclaredRule(use) ? [] : checkLimit(use, unused)),
     ...checkCost(use, reported),
     ...checkUsed(use),
   ]);
-  return [...ofRules, ...ofUses];
+  return [...missing, ...ofRules, ...ofUses];
+}
+
+type DeclaredPatterns = Map<string, { readonly name: string; readonly services: string[] }>;
+
+/** Lists the services that declare each pattern, and the declared units by first path component. */
+function summarizeDeclaredRules(declaring: readonly StoredService[]) {
+  const patterns: DeclaredPatterns = new Map();
+  const unitsByRoot = new Map<string, ReadonlySet<string>>();
+  for (const service of declaring) {
+    for (const rule of declaredRulesOf(service)) {
+      const name = writtenPatternOf(rule);
+      const entry = patterns.get(rule.pattern) ?? { name, services: [] };
+      entry.services.push(service.name);
+      patterns.set(rule.pattern, entry);
+      const [root = ""] = name.split("/");
+      const { rates, budgets } = readFlowSettings(rule.flow ?? {});
+      const units = [...rates, ...budgets].map(({ unit }) => unit);
+      unitsByRoot.set(root, new Set([...(unitsByRoot.get(root) ?? []), ...units]));
+    }
+  }
+  return { patterns, unitsByRoot };
+}
+
+function findMissingRules(declared: DeclaredPatterns, { all }: LimitRuleMatcher) {
+  if (declared.size === 0) return [];
+  const present = new Set(all.flatMap(({ stored }) => stored?.pattern ?? []));
+  return [...declared]
+    .filter(([pattern]) => !present.has(pattern))
+    .map(([, { name, services }]) => {
+      const text =
+        `The code declares the rule ${name}, but the rule is not set, so it limits nothing. ` +
+        "To set it, register the deployment with --apply-rules";
+      return { name, text, services, rules: [] };
+    });
 }
 
 function usesOf(service: StoredService, rules: LimitRuleMatcher): readonly Use[] {

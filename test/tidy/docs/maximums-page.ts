@@ -165,6 +165,16 @@ const HANDLERS: readonly Limit[] = [
 const FLOW_CONTROL: readonly Limit[] = [
   ["rules", ["src/runtime/schema/rule-document.ts", "RULES_MAX"], "RULE_BOOK_FULL"],
   [
+    "rules in the `stet.rules` of one service",
+    ["src/core/model/flow/declared-rules.ts", "DECLARED_RULES_MAX"],
+    "the registration is refused",
+  ],
+  [
+    "the `stet.rules` of one service",
+    ["src/core/model/flow/declared-rules.ts", "DECLARED_RULES_BYTES_MAX"],
+    "the registration is refused",
+  ],
+  [
     "budgets with a time zone, in all rules",
     ["src/runtime/schema/rule-document.ts", "ZONED_BUDGETS_MAX"],
     "RULE_BOOK_FULL",

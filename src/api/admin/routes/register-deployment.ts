@@ -5,6 +5,7 @@ import { checkReregistration, findDeployment, type SchemaSnapshot } from "#runti
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { type AppliedRules, applyRulesOfRegistration, shouldApplyRules } from "../apply-rules.ts";
 import { awaitObjectExpiryApplied, awaitServiceSettingsApplied } from "../declared-limits.ts";
 import { deploymentAuthSchema, requireAudienceAllowed } from "../deployment-auth.ts";
 import { deploymentServiceReplies } from "../deployment-body.ts";
@@ -20,6 +21,7 @@ import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
 import { requireReplaySuccess } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
 import { connectionAuditDetails } from "../route-audit-details.ts";
+import { readRuleList, ruleListSchema } from "./rules.ts";
 
 type Outcome = Awaited<ReturnType<AdminServices["registry"]["registerDeployment"]>>;
 
@@ -40,6 +42,16 @@ const bodySchema = z
     require_replay: requireReplayFlagSchema,
     release: releaseSchema.nullish().describe("Send only a share of new calls there at first"),
     auth: deploymentAuthSchema,
+    apply_rules: z
+      .boolean()
+      .nullish()
+      .describe("First set the rules that the services declare in stet.rules; deletes no rule"),
+    rules: ruleListSchema
+      .optional()
+      .describe("With `apply_rules`: the rules of a rules file, which win for the same pattern"),
+  })
+  .refine((body) => body.rules === undefined || body.apply_rules === true, {
+    error: "`rules` has no effect without `apply_rules`",
   })
   .refine((body) => body.uri !== undefined || body.arn !== undefined, {
     error: "missing field `uri`: the address of the deployment",
@@ -58,12 +70,13 @@ export const registerDeploymentRoute = route({
     200: "The deployment was known: unchanged, or overwritten if forced",
     201: "The deployment was created and its services discovered",
   },
-  errors: [400, 409, 422, 500],
+  errors: [400, 409, 422, 500, 503],
   bodySize: "lists",
   dryRun: { in: "body", as: "dry_run" },
   records: ({ body }) => ({
     ...connectionAuditDetails(body),
     force: body.force || undefined,
+    apply_rules: body.apply_rules || undefined,
     ...body.release,
   }),
 
@@ -76,14 +89,17 @@ export const registerDeploymentRoute = route({
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
     const release = body.release ? releaseOptionsOf(body.release) : undefined;
+    const appliesRules = shouldApplyRules(services, request, body.apply_rules);
+    const given = { ofFile: readRuleList(body.rules ?? []), isDryRun: body.dry_run };
     if (known !== undefined && !isForced) {
       checkReregistration(snapshot.document, known, release);
+      const unchanged = { outcome: "unchanged", deployment: known, snapshot } as const;
+      refuseUnchanged(unchanged, apiVersion);
+      const applied = appliesRules
+        ? await applyRulesOfRegistration(services, request, unchanged, given)
+        : undefined;
       if (!body.dry_run) await awaitServiceSettingsApplied(services, known.services, snapshot);
-      return reply(
-        { outcome: "unchanged", deployment: known, snapshot, before: snapshot },
-        apiVersion,
-        services,
-      );
+      return reply({ ...unchanged, before: snapshot, applied }, apiVersion, services);
     }
     requireAudienceAllowed(connection, request.identity, snapshot);
     const discovered = await discoverDeployment(services, connection, request);
@@ -98,6 +114,11 @@ export const registerDeploymentRoute = route({
       isBreakingAllowed: body.breaking,
       release,
     };
+    // A dry run comes first, so that a deployment which the registry refuses changes no rule.
+    const planned = appliesRules && (await registry.registerDeployment(registration, true));
+    const applied = planned
+      ? await applyRulesOfRegistration(services, request, planned, given)
+      : undefined;
     const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
     const { stored, ...outcome } = await changeWithExpiryForecast(
       services,
@@ -115,7 +136,8 @@ export const registerDeploymentRoute = route({
     if (!body.dry_run)
       await awaitServiceSettingsApplied(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await awaitObjectExpiryApplied(services, snapshot);
-    const registered = { ...outcome, snapshot: stored, before: snapshot, skipped_calls };
+    const registered = { ...outcome, snapshot: stored, before: snapshot, skipped_calls, applied };
+    refuseUnchanged(registered, apiVersion);
     return reply(registered, apiVersion, services);
   },
 });
@@ -123,21 +145,24 @@ export const registerDeploymentRoute = route({
 interface Registered extends Outcome, Pick<RegisteredDeployment, "expiry" | "skipped_calls"> {
   /** The registry of services and deployments as it was before this registration. */
   readonly before: SchemaSnapshot;
+  readonly applied: AppliedRules | undefined;
+}
+
+/** Version 2 of the API refuses a registration that changes nothing. */
+function refuseUnchanged({ outcome, deployment }: Outcome, apiVersion: number): void {
+  if (outcome !== "unchanged" || apiVersion !== 2) return;
+  const text = `Conflict: deployment ${deployment.id} already exists`;
+  throw new AdminError("DEPLOYMENT_CONFLICT", text);
 }
 
 async function reply(
-  { outcome, deployment, snapshot, expiry, before, skipped_calls }: Registered,
+  { outcome, deployment, snapshot, expiry, before, skipped_calls, applied }: Registered,
   apiVersion: number,
   services: AdminServices,
 ): Promise<RouteReply> {
-  if (outcome === "unchanged" && apiVersion === 2) {
-    throw new AdminError(
-      "DEPLOYMENT_CONFLICT",
-      `Conflict: deployment ${deployment.id} already exists`,
-    );
-  }
   const release = currentReleaseOf(snapshot.document, deployment);
-  const described = deploymentServiceReplies(deployment, snapshot, services.rules.view().rules);
+  const { rules } = applied ?? services.rules.view();
+  const described = deploymentServiceReplies(deployment, snapshot, rules);
   return {
     status: outcome === "created" || (outcome === "overwritten" && apiVersion === 2) ? 201 : 200,
     headers: { location: `deployments/${deployment.id}` },
@@ -150,6 +175,7 @@ async function reply(
       expiry,
       release: release && describeRelease(release),
       skipped_calls,
+      rule_changes: applied?.changes,
     } satisfies RegisteredDeployment,
   };
 }

@@ -10,7 +10,10 @@ import {
   type RuleRegistry,
   type SchemaRegistry,
   ServiceMetadataReports,
+  servingRevisions,
 } from "#runtime/schema/index";
+import type { RuleDeclaration } from "#runtime/schema/rule-sets";
+import { mergeDeclaredRules } from "#runtime/schema/service-rules";
 import { invalidField } from "../admin-error.ts";
 import { queryBooleanSchema } from "../request-body.ts";
 import { createRouteBuilder, type RouteReply } from "../route.ts";
@@ -184,6 +187,26 @@ const putWrittenRules = route({
   handle: ({ body, query }, services) => writeRules(body, services, query.dry_run === true),
 });
 
+export const PUT_RULES_OPERATION = putWrittenRules.operation;
+
+/** Schema of the rules of a rules file. */
+export const ruleListSchema = z.array(
+  z.strictObject({
+    ...writtenRuleSchema.pick({ pattern: true, description: true, disabled: true }).shape,
+    ...limitsSchema.shape,
+  }),
+);
+
+export function readRuleList(list: z.output<typeof ruleListSchema>): readonly RuleDeclaration[] {
+  return list.map(({ pattern, concurrency, description, disabled, ...flow }) => ({
+    ...readPattern(pattern),
+    concurrency: concurrency ?? undefined,
+    flow,
+    description: description ?? undefined,
+    disabled,
+  }));
+}
+
 const putRuleSet = route({
   ...about,
   method: "PUT",
@@ -197,15 +220,11 @@ const putRuleSet = route({
     replace: queryBooleanSchema().describe(
       "Also take rules from other sets, and delete all of this one if none is declared",
     ),
-  }),
-  body: z.strictObject({
-    rules: z.array(
-      z.strictObject({
-        ...writtenRuleSchema.pick({ pattern: true, description: true, disabled: true }).shape,
-        ...limitsSchema.shape,
-      }),
+    with_declared: queryBooleanSchema().describe(
+      "For all other patterns, make the set stet.rules equal to the rules that services declare",
     ),
   }),
+  body: z.strictObject({ rules: ruleListSchema }),
   replies: { 200: "What was done to each rule, or would be, and warnings about all limits" },
   errors: [400, 409, 422, 503],
   bodySize: "lists",
@@ -213,20 +232,18 @@ const putRuleSet = route({
   records: ({ body, query }) => ({
     target: [body.rules.map(({ pattern }) => pattern)],
     replace: query.replace,
+    with_declared: query.with_declared,
   }),
 
   async handle({ params, query, body }, { rules, registry, awaitLimits }) {
     const { set: name = "" } = params;
     if (!SET_NAME.test(name)) throw invalidField("set", "a name has 1 to 200 printable characters");
-    const declared = body.rules.map(({ pattern, concurrency, description, disabled, ...flow }) => ({
-      ...readPattern(pattern),
-      concurrency: concurrency ?? undefined,
-      flow,
-      description: description ?? undefined,
-      disabled,
-    }));
     const isDryRun = query.dry_run === true;
-    const set = { name, rules: declared, isReplacing: query.replace === true };
+    const ofCode = query.with_declared
+      ? mergeDeclaredRules(servingRevisions(await registry.latest()))
+      : undefined;
+    const isReplacing = query.replace === true;
+    const set = { name, rules: readRuleList(body.rules), ofCode, isReplacing };
     const { document: ruleList, changes } = await rules.apply(set, { isDryRun });
     if (!isDryRun) await requireRulesApplied(awaitLimits);
     const warnings = new ServiceMetadataReports(registry.view(), ruleList.rules).ofAllRules();

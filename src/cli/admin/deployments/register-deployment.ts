@@ -2,6 +2,7 @@ import { type Command, Option } from "commander";
 import {
   type DeploymentReply,
   formatMetadataReports,
+  formatRuleChanges,
   type RegisteredDeployment,
   type ServiceReply,
   scopeMetadataOf,
@@ -19,6 +20,7 @@ import {
 import { describeReleaseState } from "../releases/release-words.ts";
 import { describeReplay, replayOnNode, reportReplayOutcome } from "../replay-calls.ts";
 import { noteOverridingSettings, reportExpiryForecasts } from "../services/service-expiry.ts";
+import { APPLY_RULES_HELP, applyRulesOnly, cannotApplyRules, planWithRules, ruleFieldsOf } from "./apply-rules.ts";
 import { readDeploymentDependents } from "./deployment-states.ts";
 import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./id-token-flags.ts";
 import { readExtraHeaders, readPairs, repeated } from "./pair-flags.ts";
@@ -27,6 +29,7 @@ interface RegisterOptions extends ReleaseFlags, IdTokenFlags {
   readonly breaking?: true;
   readonly force?: true;
   readonly requireReplay?: true;
+  readonly applyRules?: true;
   readonly assumeRoleArn?: string;
   readonly extraHeader?: readonly string[];
   readonly metadata?: readonly string[];
@@ -60,6 +63,7 @@ export function registerDeploymentCommand(): Command {
       "also if the address is registered already; implies --breaking, except with a share",
     )
     .option("--require-replay", "only if the check of `stet replay` passes there")
+    .option("--apply-rules", APPLY_RULES_HELP)
     .option("--use-http1.1", "for programs that do not speak HTTP/2")
     .option("--assume-role-arn <arn>", "role that the nodes assume to call a Lambda function")
     .option(
@@ -81,17 +85,19 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
   const { client, options } = run;
   const body = bodyOf(run);
   const [known, services] = await Promise.all([readDeployments(client), readServices(client)]);
-  const plan = await client.call<RegisteredDeployment>("/deployments", {
-    method: "POST",
-    body: { ...body, dry_run: true },
-  });
+  const plan = await planWithRules(run, body);
   const changes = plan.services.map((service) => compare(service, services));
   const isRegistered = known.some((each) => each.id === plan.id);
   const isGradual = body["release"] !== undefined;
-  if (isRegistered && options.force !== true) return reportAlreadyRegistered(run, plan, isGradual);
+  if (isRegistered && options.force !== true) {
+    const hasRules = options.applyRules === true && (!isGradual || plan.release !== undefined);
+    if (hasRules) return await applyRulesOnly(run, body, plan);
+    return reportAlreadyRegistered(run, plan, isGradual);
+  }
   if (isGradual && plan.release === undefined) throw notUpgraded("Nothing was registered");
   if (options.requireReplay === true && !(await passesReplay(run, body))) return 1;
-  const list = () => [printChanges(changes, run), ...printInForce(plan)].join("\n");
+  const ruleLines = formatRuleChanges(plan.rule_changes, "will be");
+  const list = () => [printChanges(changes, run), ...printInForce(plan), ...ruleLines].join("\n");
   await warnOfRemovedHandlers(run, changes);
   for (const service of plan.services) noteOverridingSettings(run, service);
   for (const warning of formatMetadataReports(plan.services).warnings) run.note(warning);
@@ -111,6 +117,8 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
   // may have handled the dry run.
   if (isGradual && done.release === undefined)
     throw notUpgraded(`${done.id} is registered without a share, and takes all new calls`);
+  if (options.applyRules === true && done.rule_changes === undefined)
+    throw cannotApplyRules(`${done.id} is registered without its rules`);
   const state = done.release === undefined ? "new calls go there" : describeStart(done.release);
   run.report({ ...done, expiry, changes }, `${done.id} is registered: ${state}`);
   if (done.release?.state === "running") run.note(`To follow it: stet releases wait ${done.id}`);
@@ -235,6 +243,7 @@ function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<st
     force: options.force === true,
     ...(metadata === undefined ? {} : { metadata }),
     release,
+    ...ruleFieldsOf(options.applyRules === true),
   };
 }
 

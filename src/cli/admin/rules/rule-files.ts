@@ -3,17 +3,15 @@ import type { Command } from "commander";
 import { stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { DeclaredSetChange } from "#core/api-types/schedules";
+import { RULES_KIND } from "#platform/config/declaration-file";
 import { adminCommand, withAction } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
 import {
   type ApplyOptions,
   applyDeclaredSetFile,
   createApplyCommand,
-  type DeclaredSetKind,
 } from "../declared-sets.ts";
 import { flowSettingsOf, type RuleRow, readRules } from "./read-rules.ts";
-
-const RULES: DeclaredSetKind = { noun: "rule", key: "pattern" };
 
 interface AppliedRules {
   readonly changes: readonly DeclaredSetChange[];
@@ -21,9 +19,9 @@ interface AppliedRules {
 }
 
 export function applyRulesCommand(): Command {
-  return withAction<ApplyOptions>(createApplyCommand(RULES), async (run) => {
+  return withAction<ApplyOptions>(createApplyCommand(RULES_KIND), async (run) => {
     let warnings: readonly string[] = [];
-    await applyDeclaredSetFile(run, RULES, async (set, body) => {
+    await applyDeclaredSetFile(run, RULES_KIND, async (set, body) => {
       const query = { dry_run: run.options.dryRun, replace: run.options.replace };
       const path = urlPath`/stet/rule-sets/${set}`;
       const applied = await run.client.call<AppliedRules>(path, { method: "PUT", query, body });
