@@ -1,13 +1,15 @@
 // Handlers that are written with `stet-library`, in a test server.
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as stet from "#libraries/handlers/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
+import * as manual from "./library-manual.ts";
 
 const WAIT = { timeout: 50_000 };
-const model = stet.limit("model", {
+const model = stet.limit("paid", {
   concurrency: 2,
   each: { budget: { tokens: 1_000, per: "month" }, whenSpent: "refuse" },
 });
@@ -38,7 +40,8 @@ const SERVICES = { services: [agent, plain], logger: () => undefined };
 let server: TestServer;
 beforeAll(async () => {
   const settings = { STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms" };
-  server = await TestServer.start({ ...SERVICES, settings });
+  const services = [agent, plain, manual.chat, manual.shop, manual.reports];
+  server = await TestServer.start({ ...SERVICES, services, settings });
 });
 afterAll(() => server.stop());
 
@@ -70,7 +73,7 @@ describe("a step with a limit", () => {
 
     const now = server.time.now();
     const resetsAt = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() + 1)).toISOString();
-    const budget = { level: "model/spends", unit: "tokens", amount: 1_000, left: 300, resetsAt };
+    const budget = { level: "paid/spends", unit: "tokens", amount: 1_000, left: 300, resetsAt };
     expect(result).toEqual([0, 1].map(() => ({ ...budget, per: "month" })));
   });
 
@@ -267,7 +270,7 @@ test("a list has only the objects of the handler's tenant", async () => {
 });
 
 test("a call without a tenant is refused by default", async () => {
-  await expect(server.client(agent, "a").play()).rejects.toThrow("SCOPE_REQUIRED");
+  await expect(server.client(agent, "a").play()).rejects.toThrow("requires a scope");
 });
 
 test("a plain handler of the SDK streams under a limit, without being told Stet's address", async () => {
@@ -283,4 +286,38 @@ test("a limit that no service has carried to Stet refuses its step", async () =>
   );
 
   expect(message).toMatch(/^No service carries the rules of the limit late/);
+});
+
+describe("the manual", () => {
+  const acme = { scope: "manual" };
+
+  test("prints only code that runs here", () => {
+    const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
+    const dense = (code: string) => code.replace(/^import .*/m, "").replaceAll(/,?\s+/g, "");
+    const blocks = [...read("../../../docs/library.md").matchAll(/```ts\n(.*?)```/gs)];
+    const source = dense(read("library-manual.ts"));
+
+    expect(blocks).not.toEqual([]);
+    expect(blocks.map(([, code = ""]) => code).filter((it) => !source.includes(dense(it)))).toEqual(
+      [],
+    );
+  });
+
+  test("answers, lists and counts as it says", async () => {
+    const [chat, shop] = [server.client(manual.chat, "a", acme), server.client(manual.shop, acme)];
+
+    expect([await chat.answer("hi"), await chat.title()]).toEqual(["HI", "hi"]);
+    expect(await shop.recent()).toEqual(["hi"]);
+    expect(await shop.translate(["a", "b"])).toEqual(["A", "B"]);
+    expect(await shop.pay()).toEqual({ receipt: "r-1" });
+    await server.client(manual.reports, acme).write("sales");
+    const summary = shop.summarize({ id: "a", text: "text", maxTokens: 5_000 });
+    const choice = shop.refund();
+    await expect.poll(() => manual.mails.length, WAIT).toBe(1);
+    await server.time.advance("6s");
+    await post(manual.mails[0]?.links["Decline"] ?? "");
+    expect([(await summary).text, await choice]).toEqual(["TEXT", "Decline"]);
+    expect(await shop.spend(10_000)).toBe("9086 tokens are left");
+    expect(await shop.spend(10_000)).toMatch(/^Only 9086 tokens are left until 20\d\d-\d\d-01T/);
+  });
 });

@@ -177,9 +177,18 @@ test("a step without Stet's address, or with a wrong one, says so and shows no t
   const ask: Script = (stream) =>
     stream.run("ask", async () => "asked", { maxRetryAttempts: 1 }).catch(String);
   url = undefined;
-  expect(await play("lost", ask)).toContain("needs the address of Stet");
+  expect(await play("lost", ask)).toBe("asked");
+  const unsent: Script = (stream, context) => {
+    (context.request().attemptHeaders as Map<string, unknown>).delete("stet-ingress-url");
+    return ask(stream, context);
+  };
+  expect(await play("lost", unsent)).toContain("has sent none. Set STET_INGRESS_URL");
+  const wrong = "answers the step with 40\\d, and not as Stet's ingress. Check";
+  vi.stubEnv("STET_INGRESS_URL", server.adminAPIBaseUrl());
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await play("lost", ask)).toMatch(new RegExp(`${wrong} STET_INGRESS_URL$`));
   url = server.adminAPIBaseUrl();
-  expect(await play("lost", ask)).toMatch(/answers the step with 40\d, and not as Stet's ingress$/);
+  expect(await play("lost", ask)).toMatch(new RegExp(`${wrong} the option url$`));
 });
 
 test("the other calls reach their handlers, and a stream expires in the test's time", async () => {

@@ -1,0 +1,123 @@
+/** The code of `docs/library.md`, with stand-ins for a model, a mail server and a bank. */
+import * as restate from "@restatedev/restate-sdk";
+import * as stet from "#libraries/handlers/index";
+
+/** The requests that the stand-in for a mail server has got. */
+export const mails: stet.ApprovalRequest[] = [];
+
+function mail(request: stet.ApprovalRequest): void {
+  mails.push(request);
+}
+
+async function ask(text: string, { append }: Partial<stet.Draft<string>> = {}) {
+  append?.(text.toUpperCase());
+  return { text: text.toUpperCase(), tokens: 7 };
+}
+
+const bank = {
+  charge: (callbackUrl: string) =>
+    void fetch(callbackUrl, { method: "POST", body: '{"receipt": "r-1"}' }),
+};
+
+export const model = stet.limit("model", {
+  concurrency: 50,
+  each: { rate: "60/1m", budget: { tokens: 20_000, per: "month" }, whenSpent: "refuse" },
+});
+
+export const chat = stet.object({
+  name: "Chat",
+  state: stet.state<{ title: string; touched: number }>(),
+  expiresAfter: { days: 30 },
+  index: ["title", "touched"],
+  handlers: {
+    answer: async (context, text: string) => {
+      context.set("title", text);
+      context.set("touched", await context.date.now());
+      const answer = context.stream(`answers/${context.key}`);
+      const reply = await answer.run("ask the model", (draft) => ask(text, draft), {
+        limit: model,
+        cost: { tokens: 500 },
+        used: ({ tokens }) => ({ tokens }),
+      });
+      return reply.text;
+    },
+    title: stet.shared((context) => context.get("title")),
+  },
+});
+
+interface Page {
+  readonly id: string;
+  readonly text: string;
+  readonly maxTokens: number;
+}
+
+export const shop = stet.service({
+  name: "Shop",
+  handlers: {
+    summarize: stet.handler(
+      {
+        debounce: { quiet: { seconds: 5 } },
+        group: "{$.id}",
+        limit: model,
+        cost: { tokens: "{$.maxTokens}" },
+        used: { tokens: "{$.tokens}" },
+      },
+      async (context, page: Page) => context.run("summarize", () => ask(page.text)),
+    ),
+
+    spend: async (context, tokens: number) => {
+      try {
+        await context.step("ask the model", ({ signal }) => ask("Hello", { signal }), {
+          limit: model,
+          cost: { tokens },
+        });
+      } catch (error) {
+        if (!(error instanceof stet.LimitError) || error.budget === undefined) throw error;
+        return `Only ${error.budget.left} tokens are left until ${error.budget.resetsAt}`;
+      }
+      const budget = await context.budget(model, "tokens");
+      return `${budget?.left} tokens are left`;
+    },
+
+    translate: async (context, texts: string[]) => {
+      const replies = await Promise.all(
+        texts.map((text, index) =>
+          context.stream(`parts/${index}`).run("translate", (draft) => ask(text, draft)),
+        ),
+      );
+      return replies.map(({ text }) => text);
+    },
+
+    refund: async (context) => {
+      const choice = await context.approval({
+        title: "Refund order 7?",
+        choices: ["Approve", "Decline"],
+        timeout: { days: 1 },
+        send: mail,
+      });
+      return choice;
+    },
+
+    pay: async (context) => {
+      const body = await context.callback({
+        timeout: { hours: 1 },
+        send: (url) => bank.charge(url),
+      });
+      return body;
+    },
+
+    recent: async (context) => {
+      const { objects } = await context.list(chat, { sort: "-touched", limit: 20 });
+      return objects.map(({ values }) => values.title);
+    },
+  },
+});
+
+export const reports = restate.service({
+  name: "Reports",
+  metadata: stet.metadata({ scope: "confined" }),
+  handlers: {
+    write: async (context: restate.Context, topic: string) =>
+      stet.extend(context).step("write", () => ask(topic), { limit: model, cost: { tokens: 900 } }),
+  },
+});
