@@ -50,9 +50,12 @@ describe("an operation", () => {
     const paths = [...RESTATE_ROUTES.keys()].flatMap((name) =>
       ["output", "attach", "status"].map((last) => ["restate", name, "a", last]),
     );
-    const routes = [["Greeter", "greet"], ["stet.objects", "Chat"], ...paths].map((path) =>
-      findHttpRoute(path),
-    );
+    const routes = [
+      ["Greeter", "greet"],
+      ["stet.objects", "Chat"],
+      ["stet.limits", "@acme"],
+      ...paths,
+    ].map((path) => findHttpRoute(path));
     const asked = [...routes, ...BUILT_IN_METHODS.values()].map(({ operation }) => operation);
 
     expect(new Set(asked)).toEqual(new Set(Object.values(INGRESS_OPERATIONS)));

@@ -89,6 +89,7 @@ export interface IngressOptions {
   readonly contracts?: ContractSource;
   readonly links?: RouteEnvironment["links"];
   readonly objects?: RouteEnvironment["objects"];
+  readonly budgets?: RouteEnvironment["budgets"];
   /** Flow-control features. Each is enabled by default. */
   readonly features?: Partial<FlowFeatures>;
   /** Whether Restate's integrations may push records. The default is true. */
@@ -353,6 +354,7 @@ function requestHandlerOf(
       contracts: options.contracts,
       links: options.links,
       objects: options.objects,
+      budgets: options.budgets,
       authorizer: options.authorizer,
       findProviderToken: options.findProviderToken,
       audit: options.audit,

@@ -1,4 +1,5 @@
 /** Describes what a service offers at the ingress, as OpenAPI 3.1. */
+import { budgetOpenApiPaths } from "./openapi-budgets.ts";
 import type { HandlerType, ServiceType } from "#core/model/index";
 import {
   OPENAPI_PARAMETERS,
@@ -46,11 +47,13 @@ export interface OpenApiOptions {
   readonly ingressUrl: string;
   /** Names of the fields in the service's index. */
   readonly indexFields?: readonly string[];
+  /** Names of the service's limits that have a level for each scope. */
+  readonly scopedLimits?: readonly string[];
 }
 
 /** Builds the OpenAPI document of a service; plain data, ready to be printed as JSON. */
 export function openApiOf(service: OpenApiService, options: OpenApiOptions): JsonObject {
-  const { ingressUrl, indexFields = [] } = options;
+  const { ingressUrl, indexFields = [], scopedLimits = [] } = options;
   const handlers = service.handlers.filter((handler) => isListed(service, handler));
   const calls = Object.assign({}, ...handlers.map((handler) => pathsOf(service, handler)));
   const schemas = Object.assign({ ...OPENAPI_SCHEMAS }, ...handlers.map(schemasOf));
@@ -67,6 +70,10 @@ export function openApiOf(service: OpenApiService, options: OpenApiOptions): Jso
     paths: {
       ...calls,
       ...objectListOpenApiPaths(service.name, indexFields),
+      ...budgetOpenApiPaths(scopedLimits, {
+        scope: openApiComponentRef("parameters", "scope"),
+        error: openApiComponentRef("responses", "GenericError"),
+      }),
       ...OPENAPI_INVOCATION_PATHS,
     },
     components: { parameters: OPENAPI_PARAMETERS, responses: OPENAPI_RESPONSES, schemas },

@@ -69,6 +69,13 @@ export const CALL_ERRORS = defineErrors({
       "Try again after the time in retry-after; the handler has not run. " +
       "The message names the rule, and stet rules usage shows what is in use",
   },
+  LIMIT_NOT_SCOPED: {
+    status: 409,
+    meaning: "The ingress shows only budgets that belong to one scope, and this one may not",
+    advice:
+      'Write the limit as model/{scope} in stet.limit, or declare model/* with "scoped": true ' +
+      "in stet.rules. Operators see all budgets with stet rules usage",
+  },
   INVOCATION_CONFLICT: {
     status: 409,
     retryable: true,

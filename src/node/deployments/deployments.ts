@@ -48,6 +48,8 @@ export class DeploymentClients {
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   /** Answers calls of `stet.objects`. It is set before partitions start. */
   lists: BuiltInCallParser = () => ({ notYet: "the node is starting" });
+  /** Answers calls of `stet.limits/budgets`. It is set before partitions start. */
+  budgets: BuiltInCallParser = () => ({ notYet: "the node is starting" });
   /** Fetches the latest registry. It is set when the features open. */
   refreshSchema: () => Promise<unknown> = () => Promise.resolve();
   readonly #transports: DeploymentTransports<Transport>;
@@ -118,6 +120,7 @@ export class DeploymentClients {
       builtIn: {
         streams: node.builtIn,
         objects: (request, call) => this.lists(request, call),
+        budgets: (request, call) => this.budgets(request, call),
       },
       transports: (deployment) => this.#transports.of(deployment),
       slotsMaxOf: (service) => this.builtIn?.concurrencyOf(service),

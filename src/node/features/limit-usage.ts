@@ -1,6 +1,11 @@
+import type { BudgetSource } from "#core/model/flow/budget-status";
+import { builtInBudgetCalls } from "#runtime/invoker/index";
+import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import { sleep } from "#async/sleep";
 import { errorMessage } from "#base/error-message";
 import {
+  BudgetReader,
+  budgetInspectors,
   describeStall,
   holderInspectors,
   LimitUsageMonitor,
@@ -35,6 +40,7 @@ export function openLimitUsage(parts: NodeParts) {
   const named = (texts: readonly string[]) =>
     texts.length > 0 ? [{ detail: texts.join(", ") }] : [];
   return {
+    budgets: openBudgets(parts),
     routeServices: {
       limitUsage: {
         levels: () => scanLimitLevels(host),
@@ -45,6 +51,7 @@ export function openLimitUsage(parts: NodeParts) {
     },
     inspectors: {
       ...limitInspectors(world.clock),
+      ...budgetInspectors(world.clock),
       ...holderInspectors(calls),
       ...watch.inspectors,
       ...stalls.inspectors,
@@ -70,6 +77,15 @@ export function openLimitUsage(parts: NodeParts) {
       }
     },
   };
+}
+
+/** Lets handlers query budgets, and returns the source from which the ingress reads them. */
+function openBudgets({ host, cluster, registry, deployments }: NodeParts): BudgetSource {
+  const reader = new BudgetReader(host, () => cluster.format);
+  const limitScopes = () => limitScopesOf(registry.view());
+  const read = (path: string) => reader.readAfterReports(path);
+  deployments.budgets = builtInBudgetCalls({ read, limitScopes });
+  return { read: (path) => reader.read(path), limitScopes };
 }
 
 function hasGroups(schema: SchemaView): boolean {

@@ -1,4 +1,5 @@
 /** Creates the admin API, for the admin port or for a test. */
+import { findLimitScopes } from "#runtime/schema/limit-scopes";
 import { fileURLToPath } from "node:url";
 import type { Admin, BulkOperationPeers, CallNodeService } from "#api/admin/index";
 import { createCallSender, openApiOf } from "#api/ingress/index";
@@ -105,7 +106,8 @@ export async function openAdmin(
     pause: (durationMs) => sleep(world.scheduler, durationMs),
     openApiOf: ({ service }) => {
       const indexFields = objectSettingsOf(service).fields.map(({ name }) => name);
-      return openApiOf(service, { ingressUrl: ingressUrl(), indexFields });
+      const scopedLimits = findLimitScopes([service]).scoped;
+      return openApiOf(service, { ingressUrl: ingressUrl(), indexFields, scopedLimits });
     },
     versionInfo,
     clusterHealth: () => ({

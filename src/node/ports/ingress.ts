@@ -46,6 +46,7 @@ export function openIngress(parts: NodeWithFeatures): Ingress {
       lists: parts.objects.lists,
       isPublic: (name) => registry.view().latestRevision(name)?.service.options.public !== false,
     },
+    budgets: parts.limits.budgets,
     changeFeed: changeFeed.load,
     tracer: parts.tracer,
     problemOfScope: keys && ((scope) => keys.encryption.problemOf(scope)),

@@ -75,3 +75,4 @@ export {
   TransportError,
   type TransportRequest,
 } from "./transport/transport.ts";
+export { builtInBudgetCalls } from "./limits/budget-request.ts";

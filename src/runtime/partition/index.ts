@@ -85,3 +85,4 @@ export type { PartitionPeers } from "./routing/partition-router.ts";
 export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
 export { createPartitionScanner } from "./scanner.ts";
 export type { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";
+export { BudgetReader, budgetInspectors } from "./limit-usage/budget-queries.ts";

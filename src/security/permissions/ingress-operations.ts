@@ -27,6 +27,7 @@ const TABLE = {
   complete_promise: changeOperation("state", "Complete a promise of a workflow"),
   peek_promise: readPayloadsOperation("state", "Get the value of a promise of a workflow"),
   find_objects: readPayloadsOperation("state", "List objects by the values of their index"),
+  read_budgets: readOperation("rules", "Tell how much of the budgets of a scope is left"),
   serve: changeOperation("deployments", "Dial in as a deployment, and run its handlers"),
   health: readOperation("server", "Tell whether this node serves, and which services"),
   reflect: readOperation("services", "Describe services and their messages to clients of gRPC"),

@@ -37,6 +37,11 @@ export function seesLimit(
   );
 }
 
+/** Whether a token may see a counter that is known to count only the calls of this scope. */
+export function seesScopeCounters(limits: TokenRestrictions, scope: string): boolean {
+  return seesLimit(limits, scope, () => false);
+}
+
 /**
  * Whether a token may see a flow-control rule. A pattern's components after the first may name
  * users, so a token that is restricted to some keys or services sees a rule only if all those

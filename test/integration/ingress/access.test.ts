@@ -104,6 +104,7 @@ async function askGrpc(path: string, token: string | undefined): Promise<string>
 const PATHS: readonly (readonly [path: string, Operation])[] = [
   ["/Echo/echo", INGRESS_OPERATIONS.call],
   ["/stet.objects/Echo", INGRESS_OPERATIONS.find_objects],
+  ["/stet.limits/@acme", INGRESS_OPERATIONS.read_budgets],
   ...[...RESTATE_ROUTES].flatMap(([name, found]) => {
     const routes = "answer" in found ? { "": found } : found;
     return Object.entries(routes).map(

@@ -202,7 +202,11 @@ export function ingressRequests(owner: Tenant): Request[] {
   const health = { operation: INGRESS_OPERATIONS.health, method: "GET", path: "/restate/health" };
   const path = `/stet.objects/@${scope}/${service}?limit=1`;
   const list = { operation: INGRESS_OPERATIONS.find_objects, method: "GET", path };
-  return [...overGrpc, ...overHttp, health, list];
+  const budgets = ["", "/model"].map((limit) => {
+    const own = `/stet.limits/@${scope}${limit}`;
+    return { operation: INGRESS_OPERATIONS.read_budgets, method: "GET", path: own };
+  });
+  return [...overGrpc, ...overHttp, health, list, ...budgets];
 }
 
 function frameOf(message: Uint8Array): Buffer {

@@ -89,12 +89,18 @@ const tools = restate.service({
   },
 });
 
+const model = restate.service({
+  name: "Model",
+  metadata: { "stet.limit": "model/{scope}", "stet.cost": "tokens=60" },
+  handlers: { ask: async () => undefined },
+});
+
 type Services = Parameters<typeof restate.createEndpointHandler>[0]["services"];
 
 export async function startLinkedNode(more: Services = []) {
   const folder = mkdtempSync(join(tmpdir(), "stet-links-"));
   writeFileSync(join(folder, "master.key"), randomBytes(32).toString("base64"));
-  const services = [approval, tools, ...more];
+  const services = [approval, tools, model, ...more];
   const deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   const collector = await OtlpCollector.start("http");

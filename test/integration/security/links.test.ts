@@ -1,7 +1,7 @@
 // Signed links and tokens, with the SDK and a protected node. The tests build on each other.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { outputOf } from "#fixtures/run-built";
-import { PATIENTLY } from "#fixtures/webhooks";
+import { exchange, PATIENTLY } from "#fixtures/webhooks";
 import { type Asked, mails, startLinkedNode } from "./linked-node.ts";
 
 const BROWSER = { accept: "text/html,*/*" };
@@ -193,6 +193,50 @@ test("a handler learns the addresses for steps and for people, whatever its call
     `https://example.com/stet${link.path}`,
     `https://example.com/stet${shared.path}`,
   ]);
+});
+
+test("a tenant's token learns what its own budget has left, and nothing about others", async () => {
+  const { node, as, createToken } = cluster;
+  const rules = ["model", "model/*", "other/*"].map((pattern) => {
+    const amount = pattern === "model" ? 1_000 : 100;
+    return { pattern, budgets: [`${amount}tokens/1mo`], when_spent: "refuse" };
+  });
+  await exchange("PUT", `${node.admin}/stet/rule-sets/test`, { rules }, as());
+  const tokenFor = (name: string, limits: object) =>
+    createToken({ name, roles: ["caller"], limits: { scopes: ["acme"], ...limits } });
+  const [tenant, user] = [await tokenFor("t", {}), await tokenFor("u", { keys: ["ada"] })];
+  const get = (path: string, token = tenant) =>
+    exchange("GET", `${node.ingress}/stet.limits/${path}`, undefined, as(token));
+  const call = (mode: string) =>
+    cluster.call(`/restate/scope/acme/${mode}/Model/ask`, undefined, as(tenant));
+  await call("call");
+
+  const resets_at = expect.stringMatching(/-01T00:00:00\.000Z$/);
+  const amounts = { unit: "tokens", amount: 100, left: 40, per: "month" };
+  const budget = { level: "model/acme", ...amounts, resets_at };
+  expect((await get("@acme/model")).json).toEqual({ budgets: [budget] });
+  expect((await get("@acme")).json).toEqual({ budgets: [] });
+  for (const mode of ["call", "send"]) {
+    expect(await call(mode)).toMatchObject({ status: 429, json: { budget } });
+  }
+  const overGrpc = await fetch(`${node.ingress}/Model/ask`, {
+    method: "POST",
+    headers: { "content-type": "application/grpc-web+json", "stet-scope": "acme", ...as(tenant) },
+    body: new Uint8Array(5),
+  });
+  const trailers = [...overGrpc.headers].map((each) => each.join(":")).join("\n");
+  const [, details = ""] = /details-bin: ?(\S+)/.exec(trailers + (await overGrpc.text())) ?? [];
+  expect(Buffer.from(details, "base64").toString()).toMatch(/budget.*"left":40/s);
+
+  const refused = [
+    ...["@beta/model", "@acme/other", "@acme/model%2Fbeta", "model"].map((path) => get(path)),
+    get("@acme/model", user),
+    get("@model", secret),
+  ];
+  const statuses = (await Promise.all(refused)).map(({ status }) => status);
+  expect(statuses).toEqual([403, 409, 400, 400, 403, 409]);
+  const { paths } = (await cluster.admin("/services/Model/openapi")).json;
+  expect(paths["/stet.limits/@{scope}/{limit}"].get.parameters[1].schema.enum).toEqual(["model"]);
 });
 
 test("a token signs no more than it may do itself", async () => {

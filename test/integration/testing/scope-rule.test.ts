@@ -62,7 +62,11 @@ beforeAll(async () => {
       ...[counter("Both", "inherit, required"), order, gate],
       ...[counter("Walled", "confined"), caller("Confined", { "stet.scope": "confined" })],
       ...[caller("Late"), caller("Caller"), caller("Tenant", { "stet.scope": "inherit" })],
+      caller("Metered", { "stet.limit": "model/{scope}", "stet.scope": "confined" }),
     ],
+    rules: Object.fromEntries(
+      ["model", "model/*", "other", "other/*"].map((pattern) => [pattern, { budgets: ["9/1d"] }]),
+    ),
     logger: () => undefined,
     alwaysReplay: true,
     settings: { STET_ENCRYPTION__MASTER_KEY_FILE: key, STET_DEFAULT_NUM_PARTITIONS: "2" },
@@ -114,6 +118,20 @@ test("the test server tells its address to steps, and puts it in front of links"
   ]);
 
   expect([ingress, url]).toEqual([server.baseUrl(), server.baseUrl() + path]);
+});
+
+test.each<[string, unknown]>([
+  ["model/acme", ["model", "model/acme"]],
+  ["model", ["model"]],
+  ["acme", []],
+  ["other/acme", ["other/acme"]],
+  ["model/beta", REFUSED],
+  ["other", REFUSED],
+  ["a/b/c/d", expect.stringMatching(/^400 .* 1 to 3 parts/)],
+])("a confined handler that asks for the budgets of %s gets %j", async (limit, expected) => {
+  const answer = await confined(builtIn("stet.limits/budgets", { limit }));
+
+  expect(answer.budgets?.map(({ level }: { level: string }) => level) ?? answer).toEqual(expected);
 });
 
 test("a call inherits its caller's scope only if the callee says so and it has none", async () => {

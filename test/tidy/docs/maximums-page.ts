@@ -207,9 +207,14 @@ const FLOW_CONTROL: readonly Limit[] = [
     "`acquire` fails with 429",
   ],
   [
-    "parameter of `acquire` or `release`",
+    "parameter of `acquire`, `release` or `budgets`",
     ["src/runtime/invoker/limits/permit-request.ts", "PARAMETER_BYTES_MAX"],
     "it fails with 400",
+  ],
+  [
+    "time that `budgets` waits for earlier usage to be counted",
+    ["src/runtime/partition/limit-usage/budget-queries.ts", "DELIVERY_MS_MAX"],
+    "it may answer without that usage",
   ],
   [
     "time for which one error closes a limit",

@@ -4,6 +4,7 @@ import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
 import type { ServerError } from "#core/errors/index";
+import type { BudgetSource } from "#core/model/flow/budget-status";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
@@ -107,6 +108,7 @@ export interface RouteEnvironment {
   readonly objects?:
     | { readonly lists: Pick<ObjectLister, "list">; isPublic(service: string): boolean }
     | undefined;
+  readonly budgets?: BudgetSource | undefined;
   /** Maximum size of a request body, before and after decompression. */
   readonly requestBytesMax: number;
   /**

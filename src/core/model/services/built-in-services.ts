@@ -11,7 +11,7 @@ export const LINKS_SERVICE = "stet.links";
 export const OBJECTS_SERVICE = "stet.objects";
 
 /** Names a `BuiltInCallParser`, which turns a call into the journal command `built-in`. */
-export type BuiltInParserName = "streams" | "objects";
+export type BuiltInParserName = "streams" | "objects" | "budgets";
 
 /**
  * How a call of a built-in service is handled:
@@ -29,7 +29,8 @@ const ROUTES: ReadonlyMap<string, BuiltInRoute> = new Map([
 ]);
 
 /** Returns undefined for a service that is not built in. */
-export function builtInRouteOf(service: string): BuiltInRoute | undefined {
+export function builtInRouteOf(service: string, handler?: string): BuiltInRoute | undefined {
+  if (service === LIMITS_SERVICE && handler === "budgets") return "budgets";
   return isEventService(service) ? "invocation" : ROUTES.get(service);
 }
 

@@ -102,7 +102,7 @@ export type StreamCall =
   | {
       readonly kind: "read";
       readonly from: StreamOffset | undefined;
-      /** If true, the handler gets an empty page instead of waiting for messages. Needs format 6. */
+      /** If true, the handler gets an empty page instead of waiting. It needs format 6. */
       readonly isImmediate?: boolean | undefined;
     }
   | { readonly kind: "close" }

@@ -57,7 +57,7 @@ export type BuiltInCallResult =
   | { readonly problem: string }
   | { readonly notYet: string };
 
-/** Parses a call of `stet.streams`, `stet.links` or `stet.objects`. `lookUp` never rejects. */
+/** Parses a call of a built-in service, such as `stet.streams`. `lookUp` never rejects. */
 export type BuiltInCallParser = (
   request: CallRequest,
   call: {
@@ -165,7 +165,7 @@ export class CallResolver {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
-    const route = builtInRouteOf(service);
+    const route = builtInRouteOf(service, handler);
     const parse = route && route !== "permit" && route !== "invocation" && builtIn?.[route];
     if (parse) {
       if (!isLater) return this.#builtIn(command, parse, caller);

@@ -1,4 +1,4 @@
-/** Parses a handler's calls of the built-in service for permits. */
+/** Parses a handler's calls of the built-in service for permits and budgets. */
 import { asLimitComponent } from "#core/model/flow/call-template";
 import {
   COST_UNITS_MAX,
@@ -36,7 +36,7 @@ export interface ParsedPermitRequest {
 export function readPermitRequest(call: CallRequest, mode: PermitCallKind): ParsedPermitRequest {
   const { handler, parameter } = call;
   if (handler !== "acquire" && handler !== "release") {
-    const problem = `${LIMITS_SERVICE} has only the handlers acquire and release`;
+    const problem = `${LIMITS_SERVICE} has only the handlers acquire, release and budgets`;
     return { request: { kind: "invalid", problem } };
   }
   const read = handler === "acquire" ? readAcquire : readRelease;
@@ -72,6 +72,29 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   if (typeof limit !== "string" || Object.keys(others).length > 0) {
     return `send JSON like ${ACQUIRE_EXAMPLE}, where only "limit" is required`;
   }
+  const named = readLimit(limit);
+  if (typeof named === "string") return named;
+  const units = readUnits("cost", cost);
+  if (typeof units === "string") return units;
+  const requested =
+    (priority ?? undefined) === undefined ? undefined : parsePriority(JSON.stringify(priority));
+  if (requested?.ok === false) return `"priority" is wrong: ${requested.problem}`;
+  const maxWaitMs = readMaxWait(maxWait);
+  if (typeof maxWaitMs === "string") return maxWaitMs;
+  return { kind: "acquire", limit: named.path, cost: units, priority: requested?.value, maxWaitMs };
+}
+
+/** Parses a call of `budgets`. Returns the path of its limit, or a problem that quotes nothing. */
+export function readBudgetsRequest(call: CallRequest, isSend: boolean): { path: string } | string {
+  if (isSend) return "call it and wait; a send gets no answer";
+  const problem = findCallProblem(call, "call");
+  if (problem !== undefined) return problem;
+  const { limit, ...others } = membersOf(call.parameter) ?? {};
+  const isValid = typeof limit === "string" && Object.keys(others).length === 0;
+  return isValid ? readLimit(limit) : 'send JSON like {"limit": "openai/acme"}';
+}
+
+function readLimit(limit: string): { path: string } | string {
   const components = limit.split("/");
   if (components.length > LIMIT_COMPONENTS_MAX || components.includes("")) {
     return `"limit" must have 1 to ${LIMIT_COMPONENTS_MAX} parts, like openai/acme`;
@@ -80,15 +103,7 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   // hashed as in `stet.limit`.
   const nameProblem = findScopeNameProblem(components[0] ?? "");
   if (nameProblem !== undefined) return `the first part of "limit" is wrong: ${nameProblem}`;
-  const units = readUnits("cost", cost);
-  if (typeof units === "string") return units;
-  const requested =
-    (priority ?? undefined) === undefined ? undefined : parsePriority(JSON.stringify(priority));
-  if (requested?.ok === false) return `"priority" is wrong: ${requested.problem}`;
-  const maxWaitMs = readMaxWait(maxWait);
-  if (typeof maxWaitMs === "string") return maxWaitMs;
-  const path = components.map(asLimitComponent).join("/");
-  return { kind: "acquire", limit: path, cost: units, priority: requested?.value, maxWaitMs };
+  return { path: components.map(asLimitComponent).join("/") };
 }
 
 function readMaxWait(value: unknown): number | string | undefined {

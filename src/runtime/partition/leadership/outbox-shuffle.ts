@@ -71,6 +71,8 @@ const TRUNCATE_DELAY_MS = 1_000;
 export class OutboxShuffle {
   readonly #options: OutboxShuffleOptions;
   readonly #queues = new Map<number, OutboxQueue>();
+  /** Each watcher checks whether a caller of `whenDelivered` can stop waiting. */
+  readonly #watchers = new Set<() => void>();
   /** Sequence number of the last message in the outbox, for any receiver. */
   #last = 0;
   #truncatedTo = 0;
@@ -108,6 +110,33 @@ export class OutboxShuffle {
     this.#truncation?.cancel();
     this.#delayedRead?.cancel();
     for (const queue of this.#queues.values()) queue.close();
+    this.#notifyWatchers();
+  }
+
+  /**
+   * Resolves when a partition has applied the messages that the outbox has for it now. It also
+   * resolves after the timeout, and when this leader steps down.
+   */
+  whenDelivered(partitionId: number, timeoutMs: number): Promise<void> | undefined {
+    const last = this.#last;
+    const isOver = () =>
+      this.#isClosed ||
+      (!this.#isStarting && (this.#queues.get(partitionId)?.firstOpen ?? Infinity) > last);
+    if (isOver()) return undefined;
+    return new Promise((resolve) => {
+      const end = () => {
+        this.#watchers.delete(watcher);
+        timeout.cancel();
+        resolve();
+      };
+      const watcher = () => void (isOver() && end());
+      const timeout = this.#options.scheduler.after(timeoutMs, end);
+      this.#watchers.add(watcher);
+    });
+  }
+
+  #notifyWatchers(): void {
+    for (const watcher of this.#watchers) watcher();
   }
 
   /** Queues a message that was just stored. `flush` sends it. */
@@ -227,6 +256,7 @@ export class OutboxShuffle {
       this.#pump(queue);
     }
     if (this.#arrivedTo() > this.#truncatedTo) this.#truncateLater();
+    this.#notifyWatchers();
     this.#readMore();
   }
 
@@ -277,6 +307,7 @@ export class OutboxShuffle {
   #acknowledge(queue: OutboxQueue, items: readonly DeliveredMessage[], round: number): void {
     if (this.#isClosed || queue.round !== round) return;
     queue.arrived(items.at(-1)?.sequence ?? 0);
+    this.#notifyWatchers();
     // A probe does not reset the backoff, since the receiver may still refuse real messages.
     if (!queue.isStalled) queue.retryCount = 0;
     queue.isStalled = false;

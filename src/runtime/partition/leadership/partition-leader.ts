@@ -242,6 +242,10 @@ export class PartitionLeader implements InvokerHost {
     this.#proposeInTurn(`partition ${command.producer}`, command, propose, onLost);
   }
 
+  get outbox(): Pick<OutboxShuffle, "whenDelivered"> {
+    return this.#outbox;
+  }
+
   /** Retries sending to a partition that may have a leader now. */
   retryOutbox(partitionId: number): void {
     this.#outbox.retryNow(partitionId);

@@ -131,6 +131,25 @@ list.add("SP-3.2", "the invocation request has exactly these headers", async (co
   equal(keyed?.["x-restate-service-key"], "a%20b");
 });
 
+list.addWith(
+  "SP-3.2a",
+  "the invocation request names the ingress, whatever the caller sends",
+  { differs: "only Stet tells handlers the address of its ingress" },
+  async (context) => {
+    const name = context.unique("Address");
+    const deployment = context.mock(manifest([service(name, ["h"])]), {
+      [`${name}/h`]: (attempt) => attempt.finish("1"),
+    });
+    (await context.server.register(deployment.uri)).expect(201);
+
+    const headers = { "stet-ingress-url": "http://caller.example" };
+    (await context.server.call(`${name}/h`, undefined, { headers })).expect(200);
+
+    const url = String(deployment.attempts[0]?.headers["stet-ingress-url"]);
+    match(url, context.target === "oracle" ? /^undefined$/ : /^http:\/\/127\.0\.0\.1:\d+$/);
+  },
+);
+
 list.add("SP-3.4", "other 2xx statuses with the content type are streams too", async (context) => {
   const { name } = await single(context, (attempt) => {
     attempt.respond(202);

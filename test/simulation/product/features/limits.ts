@@ -1,4 +1,5 @@
 /** Scopes, limits, permits and the fields of their rules. */
+import type { BudgetJson } from "#core/model/flow/budget-status";
 import type { SimAttempt } from "../../nodes/sim-attempt.ts";
 import { expectSuccess, startJob } from "../client.ts";
 import type { Feature } from "../feature.ts";
@@ -184,5 +185,17 @@ async function useWithPermits(run: Run, call: Call, attempt: SimAttempt): Promis
     if (isTerminal(error, 409)) failure = error;
   }
   for (const each of held) await attempt.send({ service: LIMITS, handler: "release" }, each);
+  if (failure === undefined && job.permits.includes(MODEL)) await checkOwnBudgets(call, attempt);
   if (failure !== undefined) throw failure;
+}
+
+/** Each tenant has a budget of credits, whatever faults strike while the handler asks for it. */
+async function checkOwnBudgets({ job }: Call, attempt: SimAttempt): Promise<void> {
+  const limit = pathOf(job, MODEL);
+  const asked = await attempt.call({ service: LIMITS, handler: "budgets" }, { limit });
+  const { budgets } = (await attempt.value(asked)) as { budgets: readonly BudgetJson[] };
+  const own = budgets.filter(({ level }) => level === limit);
+  const isSane = own.every(({ left, amount }) => left >= 0 && left <= amount);
+  if (isSane && own.some(({ unit }) => unit === "credits")) return;
+  throw new Error(`${job.name} gets the budgets ${JSON.stringify(budgets)}`);
 }

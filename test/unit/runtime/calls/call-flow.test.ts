@@ -229,7 +229,7 @@ describe("a call for a permit", () => {
   });
 
   test.each([
-    ["secret", {}, "only the handlers acquire and release"],
+    ["secret", {}, "only the handlers acquire, release and budgets"],
     ["acquire", "secret", "send JSON like"],
     ["acquire", { limit: "a", secret: 1 }, "send JSON like"],
     ["acquire", { limit: "a/b/c/secret" }, "1 to 3 parts"],

@@ -21,7 +21,11 @@ function start(countsAppliedReports = false) {
     asked.push(each);
     return each.promise;
   };
-  const builtIn = { objects: () => ({ lookUp }), streams: () => ({ problem: "not a stream" }) };
+  const builtIn = {
+    objects: () => ({ lookUp }),
+    streams: () => ({ problem: "not a stream" }),
+    budgets: () => ({ problem: "not a stream" }),
+  };
   const node = new FakeNode({ builtIn, countsAppliedReports });
   const id = node.invoke();
   node.stream.head();

@@ -273,7 +273,7 @@ test("a read that does not wait gets an empty page, from which the next read con
   expect((await streams.head())?.waiting).toEqual([]);
 
   await streams.call("a", commit(draft));
-  const from = parseOffset(String(empty?.offset));
+  const from = parseOffset(String(empty?.["offset"]));
   expect(await streams.call("r", { ...now, from })).toMatchObject({ messages: ["yes"] });
 });
 
