@@ -11,7 +11,7 @@ import {
   type SkippedCalls,
 } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
-import { INGRESS_URL_HEADER } from "#runtime/invoker/index";
+import { INGRESS_URL_HEADER } from "#core/service-protocol/index";
 import type { ReplayCallSelection, ReplayRequest } from "#runtime/replay-check/index";
 import {
   type DeploymentConnection,

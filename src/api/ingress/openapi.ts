@@ -1,6 +1,7 @@
 /** Describes what a service offers at the ingress, as OpenAPI 3.1. */
-import { budgetOpenApiPaths } from "./openapi-budgets.ts";
+
 import type { HandlerType, ServiceType } from "#core/model/index";
+import { budgetOpenApiPaths } from "./openapi-budgets.ts";
 import {
   OPENAPI_PARAMETERS,
   OPENAPI_RESPONSES,

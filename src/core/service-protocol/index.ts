@@ -23,6 +23,7 @@ export { encodeFrame, encodeFrames, FrameDecoder } from "./frame-codec.ts";
 export type { ProtocolVersion } from "./protocol-version.ts";
 export {
   chooseProtocolVersion,
+  INGRESS_URL_HEADER,
   invocationContentType,
   isSupportedVersion,
   PROTOCOL_VERSION_MAX,

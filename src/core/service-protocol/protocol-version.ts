@@ -38,3 +38,6 @@ export function chooseProtocolVersion(
 export function invocationContentType(version: number): string {
   return `application/vnd.restate.invocation.v${version}`;
 }
+
+/** The header that tells a handler where its steps can write to streams. */
+export const INGRESS_URL_HEADER = "stet-ingress-url";

@@ -1,8 +1,7 @@
-import type { BudgetSource } from "#core/model/flow/budget-status";
-import { builtInBudgetCalls } from "#runtime/invoker/index";
-import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import { sleep } from "#async/sleep";
 import { errorMessage } from "#base/error-message";
+import type { BudgetSource } from "#core/model/flow/budget-status";
+import { builtInBudgetCalls } from "#runtime/invoker/index";
 import {
   BudgetReader,
   budgetInspectors,
@@ -14,6 +13,7 @@ import {
   scanLimitLevels,
 } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
+import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import type { NodeParts } from "../feature.ts";
 import { observeCallGroups, observeLimits } from "../metrics/limit-metrics.ts";
 

@@ -1,5 +1,5 @@
 /** Creates the admin API, for the admin port or for a test. */
-import { findLimitScopes } from "#runtime/schema/limit-scopes";
+
 import { fileURLToPath } from "node:url";
 import type { Admin, BulkOperationPeers, CallNodeService } from "#api/admin/index";
 import { createCallSender, openApiOf } from "#api/ingress/index";
@@ -8,6 +8,7 @@ import { sleep } from "#async/sleep";
 import type { Cluster } from "#cluster";
 import { RESTATE_VERSION } from "#platform/version";
 import { createPartitionScanner } from "#runtime/partition/index";
+import { findLimitScopes } from "#runtime/schema/limit-scopes";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { identityRateLimitsOf } from "../features/access.ts";
 import { createTraceFinder } from "../features/tracing.ts";

@@ -22,7 +22,6 @@ export { encodeReplay } from "./execution/attempt-plan.ts";
 export type { AttemptTrace, AttemptTracer, AttemptTraceStart } from "./execution/attempt-tracer.ts";
 export type { BuiltInCallParser, BuiltInCallResult } from "./execution/call-resolver.ts";
 export { CrashSuspects } from "./execution/crash-suspects.ts";
-export { INGRESS_URL_HEADER } from "./execution/deployment-call.ts";
 export type {
   ReleaseTrial,
   ReleaseTrialFailure,
@@ -54,6 +53,7 @@ export type {
   StartedReplay,
 } from "./invoker-observer.ts";
 export type { IngressAddress, InvokerOptions } from "./invoker-options.ts";
+export { builtInBudgetCalls } from "./limits/budget-request.ts";
 export { readPermitRequest } from "./limits/permit-request.ts";
 export type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 export { WORK_STATES } from "./queues/deployment-work.ts";
@@ -75,4 +75,3 @@ export {
   TransportError,
   type TransportRequest,
 } from "./transport/transport.ts";
-export { builtInBudgetCalls } from "./limits/budget-request.ts";

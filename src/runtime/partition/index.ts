@@ -48,6 +48,7 @@ export {
   readJournalOutline,
   readJournalPages,
 } from "./inspection/journal-steps.ts";
+export { BudgetReader, budgetInspectors } from "./limit-usage/budget-queries.ts";
 export type { GroupWaitStatus } from "./limit-usage/group-wait.ts";
 export {
   holderInspectors,
@@ -85,4 +86,3 @@ export type { PartitionPeers } from "./routing/partition-router.ts";
 export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
 export { createPartitionScanner } from "./scanner.ts";
 export type { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";
-export { BudgetReader, budgetInspectors } from "./limit-usage/budget-queries.ts";

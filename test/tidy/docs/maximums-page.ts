@@ -212,11 +212,6 @@ const FLOW_CONTROL: readonly Limit[] = [
     "it fails with 400",
   ],
   [
-    "time that `budgets` waits for earlier usage to be counted",
-    ["src/runtime/partition/limit-usage/budget-queries.ts", "DELIVERY_MS_MAX"],
-    "it may answer without that usage",
-  ],
-  [
     "time for which one error closes a limit",
     ["src/runtime/invoker/limits/invocation-limits.ts", "RETRY_AFTER_MS_MAX"],
     "the delay is shortened",

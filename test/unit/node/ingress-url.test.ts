@@ -2,6 +2,7 @@ import { networkInterfaces } from "node:os";
 import { expect, test } from "vitest";
 import { ingressUrlOf } from "#node/ports/ingress-url";
 import type { ListenerConfiguration } from "#platform/config/index";
+import { readEnvironmentLayer } from "#platform/config/layers";
 
 const USUAL: ListenerConfiguration = {
   host: "::",
@@ -31,4 +32,10 @@ test("an ingress on all interfaces names an address of the machine", () => {
   const own = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
 
   expect(own.map(({ address }) => `http://${address}:8080`)).toContain(ingressUrlOf(USUAL, "http"));
+});
+
+test("a node does not take the variable of handlers for one of its settings", () => {
+  const environment = { STET_INGRESS_URL: "http://localhost:8080" };
+
+  expect(readEnvironmentLayer(environment, () => false)).toEqual([]);
 });

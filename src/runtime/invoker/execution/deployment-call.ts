@@ -6,14 +6,11 @@ import {
   type InvocationTarget,
   traceHeadersOf,
 } from "#core/model/index";
-import { invocationContentType } from "#core/service-protocol/index";
+import { INGRESS_URL_HEADER, invocationContentType } from "#core/service-protocol/index";
 import { type ResolvedDeployment, revealUri } from "#runtime/schema/index";
 import type { InvokerOptions } from "../invoker-options.ts";
 import { deploymentPath } from "../transport/deployment-target.ts";
 import type { TransportRequest } from "../transport/transport.ts";
-
-/** The header that tells a handler where its steps can write to streams. */
-export const INGRESS_URL_HEADER = "stet-ingress-url";
 
 type RequestOptions = Pick<InvokerOptions, "clusterName" | "identity" | "headers" | "ingress">;
 type HeaderField = readonly [name: string, value: string];

@@ -316,7 +316,6 @@ describe("unknown keys", () => {
         RESTATE_AUTH_TOKEN: "stet_token",
         RESTATE_HOST: "localhost",
         STET_IMPORT_TOKEN: "token",
-        STET_INGRESS_URL: "http://localhost:8080",
       },
     });
 
