@@ -1,7 +1,8 @@
+import { BUDGET_SCHEMA } from "./openapi-budgets.ts";
+
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Reference to a component of the same document. */
-import { BUDGET_SCHEMA } from "./openapi-budgets.ts";
 export function openApiComponentRef(
   kind: "parameters" | "responses" | "schemas",
   name: string,

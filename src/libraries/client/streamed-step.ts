@@ -1,6 +1,6 @@
 /** A step that writes a draft to a stream: its journal entries, and each of its runs. */
 import { DraftWriter, FinalRefusal } from "./draft-writer.ts";
-import type { IngressUrl } from "./ingress-url.ts";
+import { findIngressUrl } from "./ingress-url.ts";
 import { JSON_SERDE, JSON_SERDES } from "./json-serde.ts";
 import { type Operation, wait } from "./operation.ts";
 import type { Draft, StreamContext, StreamedStepOptions } from "./stream-types.ts";
@@ -16,7 +16,8 @@ const NO_OFFSET = "9000000000000000_0000000000000000";
 export interface StreamedStep<Message, T> {
   readonly context: StreamContext;
   readonly stream: string;
-  readonly ingress: IngressUrl;
+  /** The address of Stet, if the code gives one. */
+  readonly url?: string | undefined;
   readonly name: string;
   action(draft: Draft<Message>): Promise<T>;
 }
@@ -85,11 +86,12 @@ function isCancelled(error: unknown): boolean {
 }
 
 async function writeDraft<Message, T>(
-  { ingress, action }: StreamedStep<Message, T>,
+  { context, url, action }: StreamedStep<Message, T>,
   begin: string,
   signal: AbortSignal,
 ): Promise<Written<T>> {
-  const writer = new DraftWriter(ingress, signal);
+  // Only a run needs the address: `stet replay` sends none.
+  const writer = new DraftWriter(findIngressUrl(context, url), signal);
   let draft: string | undefined;
   try {
     draft = await writer.begin(begin);

@@ -1,5 +1,4 @@
 /** Implements `streamOf`: a handler's calls of the built-in service `stet.streams`. */
-import { findIngressUrl } from "./ingress-url.ts";
 import { runAlone } from "./operation.ts";
 import type { HandlerStream, StreamContext, StreamOptions } from "./stream-types.ts";
 import { streamCall, streamedStep } from "./streamed-step.ts";
@@ -20,7 +19,6 @@ export function streamOf<Message = unknown>(
     context.genericCall<object, T>(streamCall(stream, method, parameter));
   return {
     run: async (name, action, options = {}) => {
-      const ingress = findIngressUrl(context, url);
       // The SDK would fail the attempt with an error that does not say why.
       const other = running.get(context);
       if (other !== undefined) {
@@ -29,7 +27,7 @@ export function streamOf<Message = unknown>(
       }
       running.set(context, name);
       try {
-        return await runAlone(streamedStep({ context, stream, ingress, name, action }, options));
+        return await runAlone(streamedStep({ context, stream, url, name, action }, options));
       } finally {
         running.delete(context);
       }

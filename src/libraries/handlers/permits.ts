@@ -29,10 +29,17 @@ export class LimitError extends TerminalError {
   /** The budget that is spent. It is undefined if the step has waited too long, or too many wait. */
   readonly budget: Budget | undefined;
 
-  constructor({ message, code, metadata = {} }: TerminalError) {
-    super(message, { errorCode: code, metadata });
-    const { budget } = metadata;
-    this.budget = budget === undefined ? undefined : budgetOf(JSON.parse(budget));
+  /** @param tenant the scope of the call, whose caller may get the message and the metadata */
+  constructor({ message, code, metadata = {} }: TerminalError, tenant?: string) {
+    const { budget: text, ...others } = metadata;
+    const budget = text === undefined ? undefined : budgetOf(JSON.parse(text));
+    // The remainder of a shared budget would tell a tenant how much the others use.
+    const isShared = budget !== undefined && budget.level.split("/")[1] !== tenant;
+    const shown = isShared
+      ? `The budget of the limit "${budget.level}" is spent until ${budget.resetsAt}`
+      : message;
+    super(shown, { errorCode: code, metadata: isShared ? others : metadata });
+    this.budget = budget;
   }
 }
 
@@ -69,7 +76,8 @@ export function* withPermit<T>(
   try {
     permit = yield* wait(context.genericCall({ ...LIMITS, method: "acquire", parameter }));
   } catch (error) {
-    throw error instanceof TerminalError && error.code === 429 ? new LimitError(error) : error;
+    if (!(error instanceof TerminalError) || error.code !== 429) throw error;
+    throw new LimitError(error, context.request().scope);
   }
   let amounts: object | undefined;
   try {

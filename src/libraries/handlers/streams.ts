@@ -1,6 +1,5 @@
 /** A handler's access to a stream. */
 import type { Context, Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
-import { findIngressUrl } from "#libraries/client/ingress-url";
 import { type Operation, wait } from "#libraries/client/operation";
 import type {
   Draft,
@@ -79,8 +78,7 @@ export function openStream<Message>(
   return {
     run(name, action, given) {
       const { keep, reset, ...options }: DraftOptions = given ?? {};
-      const ingress = findIngressUrl(context, undefined);
-      const step = { context, stream, ingress, name, action: backingOff(action) };
+      const step = { context, stream, name, action: backingOff(action) };
       const draft = { ...(keep && { keep }), ...(reset && { reset }) };
       return scheduler.schedule(
         limitedStep(context, options, (retries) => streamedStep(step, { ...retries, ...draft })),

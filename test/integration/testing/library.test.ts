@@ -15,6 +15,7 @@ const model = stet.limit("paid", {
 });
 const single = stet.limit("single", { concurrency: 1 });
 const users = stet.limit("users", { each: {}, eachKey: { budget: { calls: 5, per: "day" } } });
+const shared = stet.limit("shared", { budget: { tokens: 1_000, per: "day" }, whenSpent: "refuse" });
 const paid = { limit: model, cost: { tokens: 400 } };
 
 type Script = (context: stet.ObjectContext<{ title: string }>) => Promise<unknown>;
@@ -75,6 +76,17 @@ describe("a step with a limit", () => {
     const resetsAt = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() + 1)).toISOString();
     const budget = { level: "paid/spends", unit: "tokens", amount: 1_000, left: 300, resetsAt };
     expect(result).toEqual([0, 1].map(() => ({ ...budget, per: "month" })));
+  });
+
+  test("does not tell a tenant what is left of a budget that all share", async () => {
+    const spend: Script = (context) =>
+      context.step("ask", () => 1, { limit: shared, cost: { tokens: 877 } });
+    await play("early", spend);
+
+    const refusal = await play("too-late", spend).catch(String);
+
+    expect(refusal).toMatch(/429.*is spent until .*retry-after/s);
+    expect(refusal).not.toMatch(/left|\b123\b/);
   });
 
   test("gives its permit back after a failure, and after a used that throws", async () => {
