@@ -59,6 +59,18 @@ service:
   type: ClusterIP
   annotations: {}
 
+# The port for pages and people. It serves only streams and signed links, and always asks for a
+# token. It gets the service `<name>-streams`, so you can publish it while the ingress stays inside.
+streams:
+  enabled: false
+  # The public URL of that service, such as https://streams.example.com. Handlers get it in the url
+  # of each link and shared stream.
+  advertisedAddress: ""
+  service:
+    type: ClusterIP
+    port: 8081
+    annotations: {}
+
 serviceAccount:
   create: true
   # The full name when empty.
@@ -135,3 +147,14 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
+  # For a protected cluster, as the Prometheus operator defines it. The scrape then uses https.
+  #   ca: { secret: { name: stet-metrics, key: ca.crt } }
+  #   serverName: localhost
+  # Prometheus connects to the address of a pod, so serverName must be a name in the certificates of
+  # all nodes. Those of `stet access` all have localhost.
+  tlsConfig: {}
+  # A secret with a token of the role metrics. The nodes then give metrics only for a token
+  # (metrics-require-token).
+  token:
+    secretName: ""
+    key: token

@@ -25,6 +25,22 @@ export const CASES: readonly { readonly name: string; readonly values: YamlMap }
     },
   },
   {
+    name: "protected, with published streams",
+    values: {
+      requireProtection: true,
+      streams: {
+        enabled: true,
+        advertisedAddress: "https://streams.example.com",
+        service: { type: "LoadBalancer", port: 443, annotations: { "example.com/zone": "a" } },
+      },
+      serviceMonitor: {
+        enabled: true,
+        tlsConfig: { ca: { secret: { name: "metrics", key: "ca.crt" } }, serverName: "localhost" },
+        token: { secretName: "metrics" },
+      },
+    },
+  },
+  {
     name: "placed",
     values: {
       imagePullSecrets: [{ name: "registry" }],

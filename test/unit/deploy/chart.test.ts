@@ -273,4 +273,34 @@ describe("the chart's options", () => {
     expect(selected).toEqual(["Service/stet-cluster"]);
     expect(one.manifests.has("ServiceMonitor/stet")).toBe(false);
   });
+
+  test("a service monitor of a protected cluster uses TLS, and a token that the nodes accept", () => {
+    const tlsConfig = { ca: { secret: { name: "m", key: "ca.crt" } }, serverName: "localhost" };
+    const serviceMonitor = { enabled: true, tlsConfig, token: { secretName: "m" } };
+    const chart = renderChart({ serviceMonitor });
+
+    const authorization = { type: "Bearer", credentials: { name: "m", key: "token" } };
+    expect(manifest(chart, "ServiceMonitor/stet")["spec"]).toMatchObject({
+      endpoints: [{ port: "node", scheme: "https", tlsConfig, authorization }],
+    });
+    expect(load(environmentOf(chart)).configuration.telemetry.metricsRequireToken).toBe(true);
+    expect(load(environmentOf(one)).configuration.telemetry.metricsRequireToken).toBe(false);
+  });
+
+  test("the port of streams can be published while the ingress stays inside", () => {
+    const service = { type: "LoadBalancer", port: 443 };
+    const advertisedAddress = "https://streams.example.com";
+    const chart = renderChart({ streams: { enabled: true, advertisedAddress, service } });
+
+    expect(manifest(chart, "Service/stet-streams")["spec"]).toMatchObject({
+      type: "LoadBalancer",
+      ports: [{ port: 443, targetPort: "streams" }],
+    });
+    expect(manifest(chart, "Service/stet")["spec"]).toMatchObject({ type: "ClusterIP" });
+    expect(setOf(chart).container.ports).toContainEqual({ name: "streams", containerPort: 8081 });
+    const streams = JSON.stringify(load(environmentOf(chart)).configuration.streams);
+    expect(streams).toContain('"port":8081');
+    expect(streams).toContain(advertisedAddress);
+    expect(one.manifests.has("Service/stet-streams")).toBe(false);
+  });
 });

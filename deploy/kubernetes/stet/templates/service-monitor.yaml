@@ -21,4 +21,16 @@ spec:
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
       honorLabels: true
+      {{- with .Values.serviceMonitor.tlsConfig }}
+      scheme: https
+      tlsConfig:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if .Values.serviceMonitor.token.secretName }}
+      authorization:
+        type: Bearer
+        credentials:
+          name: {{ .Values.serviceMonitor.token.secretName | quote }}
+          key: {{ .Values.serviceMonitor.token.key | quote }}
+      {{- end }}
 {{- end }}

@@ -68,3 +68,26 @@ spec:
     - name: node
       port: 5122
       targetPort: node
+{{- if .Values.streams.enabled }}
+---
+# How pages and people reach streams and signed links. It publishes no other port.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-streams
+  labels:
+    {{- include "stet.labels" . | nindent 4 }}
+    app.kubernetes.io/component: streams
+  {{- with .Values.streams.service.annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.streams.service.type }}
+  selector:
+    {{- include "stet.selectorLabels" . | nindent 4 }}
+  ports:
+    - name: streams
+      port: {{ .Values.streams.service.port }}
+      targetPort: streams
+{{- end }}

@@ -87,6 +87,10 @@ spec:
               containerPort: 9070
             - name: node
               containerPort: 5122
+            {{- if .Values.streams.enabled }}
+            - name: streams
+              containerPort: 8081
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom:
@@ -109,6 +113,19 @@ spec:
               value: {{ .Values.logging.format | quote }}
             {{- if .Values.requireProtection }}
             - name: STET_PRESET_REQUIRE_PROTECTION
+              value: "true"
+            {{- end }}
+            {{- if .Values.streams.enabled }}
+            - name: STET_PRESET_STREAMS__BIND_ADDRESS
+              # Without the inner quotes, the node would read a list.
+              value: '"[::]:8081"'
+            {{- end }}
+            {{- with .Values.streams.advertisedAddress }}
+            - name: STET_PRESET_STREAMS__ADVERTISED_ADDRESS
+              value: {{ . | quote }}
+            {{- end }}
+            {{- if and .Values.serviceMonitor.enabled .Values.serviceMonitor.token.secretName }}
+            - name: STET_PRESET_METRICS_REQUIRE_TOKEN
               value: "true"
             {{- end }}
             {{- if gt (int .Values.replicaCount) 1 }}
