@@ -125,11 +125,11 @@ class DevSession {
 
   async run(): Promise<number> {
     const { command, folder, serve, temporaryNode } = this.#options;
-    const hadLeftover = killLeftoverService(this.#noteFile);
-    if (hadLeftover) this.#print("Ended the service that the last start had left");
     // Check only the port of the service that this command starts. The user starts the services on
     // any other ports.
     let isTaken = await isListening(this.#port);
+    const hadLeftover = killLeftoverService(this.#noteFile, isTaken);
+    if (hadLeftover) this.#print("Ended the service that the last start had left");
     for (let looks = 1; hadLeftover && isTaken && looks < POLLS_MAX; looks++) {
       await sleep(POLL_MS);
       isTaken = await isListening(this.#port);

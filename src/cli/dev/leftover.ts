@@ -39,14 +39,21 @@ export function forgetServiceProcess(file: string): void {
 /**
  * Kills the service that an earlier `stet dev` recorded in `file`, unless that `stet dev` is still
  * running. Returns whether it killed the service.
+ *
+ * @param isPortTaken whether a process listens on the service's port
  */
-export function killLeftoverService(file: string): boolean {
+export function killLeftoverService(file: string, isPortTaken: boolean): boolean {
   try {
     const { groupId, identity, owner } = JSON.parse(readFileSync(file, "utf8")) as Note;
     if (owner?.identity !== undefined && identityOf(owner.id) === owner.identity) return false;
     forgetServiceProcess(file);
     // Kill the process only if its identity still matches, since the system may have reused its ID.
-    if (!(groupId > 1) || identityOf(groupId) !== identity) return false;
+    // A command such as npm may have died and left the service behind. The system does not reuse
+    // the ID while that group has a member, and the taken port shows that one is left.
+    const current = identityOf(groupId);
+    const isSameBoot = identity.startsWith(`${operatingSystem.bootId()} `);
+    const isOrphaned = current === undefined && isSameBoot && isPortTaken;
+    if (!(groupId > 1) || (current !== identity && !isOrphaned)) return false;
     return process.kill(-groupId, "SIGKILL");
   } catch {
     return false;

@@ -82,9 +82,10 @@ export class ServiceRegistrar {
     options.signal.addEventListener("abort", () => this.close(), { once: true });
   }
 
-  /** True once the node has accepted or refused a registration of the service's handlers. */
-  get isRegistered(): boolean {
-    return this.#registered !== undefined;
+  /** True once a server at the address has listed its handlers. */
+  get hasHandlers(): boolean {
+    const hasListed = this.#candidates.some(({ handlers }) => handlers.served !== undefined);
+    return hasListed || this.#registered !== undefined;
   }
 
   /** True if any server responds at the address, even one without handlers. */
@@ -249,20 +250,21 @@ export class ServiceRegistrar {
 }
 
 /**
- * Waits until a service is registered or clearly faulty. Resolves with `absent` if no server
- * responds, `stranger` if the server has no handlers, and undefined once the service is registered.
+ * Waits until a service is found or clearly faulty. Resolves with `absent` if no server responds,
+ * `stranger` if the server has no handlers, and undefined once it has listed some. The registration
+ * is no evidence: after a crash, it waits for seconds while the node checks unfinished calls.
  * @param pause waits for the time that a fault must last
  */
 export async function diagnoseRegistration(
-  service: Pick<ServiceRegistrar, "isRegistered" | "isThere">,
+  service: Pick<ServiceRegistrar, "hasHandlers" | "isThere">,
   pause: () => Promise<unknown>,
 ): Promise<"absent" | "stranger" | undefined> {
   await pause();
-  for (let wasThere = service.isThere; !service.isRegistered; wasThere = service.isThere) {
+  for (let wasThere = service.isThere; !service.hasHandlers; wasThere = service.isThere) {
     await pause();
-    // Report no fault yet if the service has just come up or gone down. It may still get
-    // registered.
-    if (service.isRegistered || service.isThere !== wasThere) continue;
+    // Report no fault yet if the service has just come up or gone down. It may still list
+    // its handlers.
+    if (service.hasHandlers || service.isThere !== wasThere) continue;
     return wasThere ? "stranger" : "absent";
   }
   return undefined;

@@ -66,19 +66,19 @@ test("who has named no command is shown one for the files of the folder", () => 
 });
 
 test.each([
-  ["registered in time", ["there", "registered"], undefined],
-  ["still starting", ["absent", "there", "registered"], undefined],
+  ["found in time", ["there", "listed"], undefined],
+  ["still starting", ["absent", "there", "listed"], undefined],
   ["away", ["absent", "absent"], "absent"],
   ["something else", ["there", "there"], "stranger"],
   ["something else that starts", ["absent", "there", "there"], "stranger"],
 ])("a service that is %s is told of when that is certain", async (_, states, fault) => {
-  const service = { isThere: false, isRegistered: false };
+  const service = { isThere: false, hasHandlers: false };
   const waiting = [...states];
   const pause = async () => {
     const state = waiting.shift();
     if (state === undefined) throw new Error("it waits for ever");
     service.isThere = state !== "absent";
-    service.isRegistered = state === "registered";
+    service.hasHandlers = state === "listed";
   };
 
   expect(await diagnoseRegistration(service, pause)).toBe(fault);
