@@ -29,7 +29,7 @@ export function createTestServerCommand(
         '\nPOST control/time    {"advance": "30d"} or "next-timer"; {"stop": true}; {"run": true}' +
         "\nGET control/faults   the steps that handlers have taken" +
         '\nPOST control/faults  {"interrupt": 3} interrupts a handler at the fourth of them' +
-        '\nPOST control/rules   {"rules": {"model/*": {"concurrency": 1}}} replaces the test\'s rules' +
+        '\nPOST control/rules   {"rules": {"model/*": {"concurrency": 1}}} sets the rules' +
         "\nPOST control/reset   an empty server at the same addresses",
     )
     .action(async ({ deployment: deployments, setting: settings, ...given }) => {

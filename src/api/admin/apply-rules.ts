@@ -54,7 +54,9 @@ export async function applyRulesOfRegistration(
   { ofFile, isDryRun }: { readonly ofFile: readonly RuleDeclaration[]; readonly isDryRun: boolean },
 ): Promise<AppliedRules> {
   const { deployment, snapshot } = planned;
-  const ofCode = mergeDeclaredRules(deployment.services.map((service) => ({ deployment, service })));
+  const ofCode = mergeDeclaredRules(
+    deployment.services.map((service) => ({ deployment, service })),
+  );
   const patterns = new Set([...ofCode, ...ofFile].map((rule) => rule.written ?? rule.pattern));
   if (patterns.size === 0) return { changes: [], rules: rules.view().rules };
   const event = {

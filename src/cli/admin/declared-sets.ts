@@ -7,7 +7,11 @@ import { basename, extname } from "node:path";
 import type { Command } from "commander";
 import { errorMessage } from "#base/error-message";
 import type { DeclaredSetChange } from "#core/api-types/schedules";
-import { type DeclaredSetKind, parseDeclarationFile, rewordForFile } from "#platform/config/declaration-file";
+import {
+  type DeclaredSetKind,
+  parseDeclarationFile,
+  rewordForFile,
+} from "#platform/config/declaration-file";
 import { adminCommand, type CommandRun, withYesFlagInHelp } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { renderTable } from "../operator/table.ts";

@@ -302,7 +302,8 @@ export class ConnectRegistrar {
     const result = await registerDeployment(this.#target, isForced, { ...fields, ...ruleFields });
     if (rules === undefined) return result;
     if ("reason" in result) return { ...result, reason: blameRulesFile(result.reason, rules) };
-    if (result.rule_changes === undefined) warn("This node is too old for --apply-rules: no rule is set");
+    if (result.rule_changes === undefined)
+      warn("This node is too old for --apply-rules: no rule is set");
     for (const line of formatRuleChanges(result.rule_changes)) print(line);
     return result;
   }

@@ -2,7 +2,11 @@
  * Registers a deployment through the admin API, and compares it with the handlers that are served.
  */
 
-import { formatMetadataReports, type RuleChange, type ServiceMetadataReport } from "#core/api-types/registry";
+import {
+  formatMetadataReports,
+  type RuleChange,
+  type ServiceMetadataReport,
+} from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { type AdminFailure, type AdminOptions, requestAdmin } from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
@@ -48,7 +52,9 @@ export async function registerDeployment(
   isForced: boolean,
   fields: object = {},
 ): Promise<RegistrationResult> {
-  const answer = await requestAdmin<Pick<SuccessfulRegistration, "services" | "release" | "rule_changes">>(options, {
+  const answer = await requestAdmin<
+    Pick<SuccessfulRegistration, "services" | "release" | "rule_changes">
+  >(options, {
     path: "/deployments",
     json: { uri: options.uri, use_http_11: options.usesHttp1, force: isForced, ...fields },
     list: "services",

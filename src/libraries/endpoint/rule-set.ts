@@ -1,4 +1,5 @@
 /** Sets the rules of a development or test node. */
+import { urlPath } from "#base/url-path";
 import type { RuleChange } from "#core/api-types/registry";
 import { RULES_KIND, rewordForFile } from "#platform/config/declaration-file";
 
@@ -19,7 +20,8 @@ export async function replaceRuleSet(
   rules: readonly unknown[],
   signal: AbortSignal | null = null,
 ): Promise<RuleSetResult> {
-  const url = new URL(`/stet/rule-sets/${set}?replace=true&with_declared=true`, admin);
+  const url = new URL(urlPath`/stet/rule-sets/${set}`, admin);
+  url.search = "replace=true&with_declared=true";
   const headers = { "content-type": "application/json" };
   const body = JSON.stringify({ rules });
   const response = await fetch(url, { method: "PUT", headers, body, signal });

@@ -11,6 +11,7 @@ import {
   type ServiceMetadataReport,
 } from "#core/api-types/registry";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
+import { replaceRuleSet } from "#libraries/endpoint/rule-set";
 import { readRulesFile } from "#platform/config/declaration-file";
 import { createTransport } from "#runtime/invoker/index";
 import { createPartitionScanner } from "#runtime/partition/index";
@@ -25,7 +26,6 @@ import type {
   TimeControl,
   UntypedState,
 } from "./api.ts";
-import { replaceRuleSet } from "../endpoint/rule-set.ts";
 import { refuseFakeTimers } from "./fake-timers.ts";
 import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
 import { HangDetector } from "./hangs.ts";
@@ -126,7 +126,9 @@ export class TestServer {
       closers.push(registerTestServerPorts([addresses.ingress, addresses.admin]));
       for (const uri of uris) await register(addresses.admin, uri);
       const hasRules = options.rules !== undefined || fileRules.length > 0;
-      const ofRules = hasRules ? await applyRules(addresses.admin, options.rules ?? {}, fileRules) : {};
+      const ofRules = hasRules
+        ? await applyRules(addresses.admin, options.rules ?? {}, fileRules)
+        : {};
       for (const line of await readWarnings(addresses.admin, ofRules)) machine.note(line);
       const ingress = (await loadSdkClientsPackage(copies))?.connect({ url: addresses.ingress });
       const control = new ServerTimeControl({

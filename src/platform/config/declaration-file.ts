@@ -1,4 +1,4 @@
-/** Reads the files that declare schedules or rules, for commands, `stet dev` and the test server. */
+/** Reads the files that declare schedules or rules. */
 import { readFileSync, statSync } from "node:fs";
 import { decodeText } from "#base/decode-text";
 import { errorMessage } from "#base/error-message";

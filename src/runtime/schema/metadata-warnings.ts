@@ -21,8 +21,8 @@ export const KNOWN_METADATA_NAMES: readonly string[] = [
   ...FLOW_METADATA.map((field) => `stet.${field}`),
   ...Object.values(OBJECT_METADATA),
   SCOPE_METADATA,
-  ABOUT_METADATA,
   RULES_METADATA,
+  ABOUT_METADATA,
 ];
 /**
  * Matches `stet.*` names, including those with the wrong case or another separator than the dot.

@@ -20,7 +20,12 @@ import {
   type RuleWrite,
   withQueuePaused,
 } from "./rule-document.ts";
-import { applyDeploymentRules, applyRuleSet, type DeploymentRules, type RuleSet } from "./rule-sets.ts";
+import {
+  applyDeploymentRules,
+  applyRuleSet,
+  type DeploymentRules,
+  type RuleSet,
+} from "./rule-sets.ts";
 
 /**
  * Holds the cluster's flow control rules. They are stored in one document, which is changed by

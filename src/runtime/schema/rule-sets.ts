@@ -95,10 +95,12 @@ export function applyDeploymentRules(
 ): { readonly document: RuleDocument; readonly changes: readonly RuleChange[] } {
   const before = new Map(document.rules.map((rule) => [rule.pattern, rule]));
   const inFile = distinctPatternsOf(ofFile);
-  const writes = [...ofCode.filter(({ pattern }) => !inFile.has(pattern)), ...ofFile].map((rule) => {
-    const description = rule.description ?? before.get(rule.pattern)?.description;
-    return writeOf({ ...rule, description }, undefined);
-  });
+  const writes = [...ofCode.filter(({ pattern }) => !inFile.has(pattern)), ...ofFile].map(
+    (rule) => {
+      const description = rule.description ?? before.get(rule.pattern)?.description;
+      return writeOf({ ...rule, description }, undefined);
+    },
+  );
   const changes = putRules(document, writes, nowMs).rules.map((rule): RuleChange => {
     const change = compare(before.get(rule.pattern), rule);
     const { set = RULES_METADATA, pattern } = rule;
@@ -113,7 +115,8 @@ export function applyDeploymentRules(
 function distinctPatternsOf(rules: readonly RuleDeclaration[]): ReadonlySet<string> {
   const patterns = new Set<string>();
   for (const rule of rules) {
-    if (patterns.has(rule.pattern)) refuse(`The rule '${writtenPatternOf(rule)}' is declared twice`);
+    if (patterns.has(rule.pattern))
+      refuse(`The rule '${writtenPatternOf(rule)}' is declared twice`);
     patterns.add(rule.pattern);
   }
   return patterns;

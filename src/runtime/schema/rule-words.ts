@@ -31,7 +31,8 @@ export function listRuleLimits({
   concurrency,
   flow = {},
 }: Omit<RuleLimitFields, "disabled">): readonly string[] {
-  const { rates, budgets, weight, maxWaiting, maxWaitMs, backOffOn, ...is } = readFlowSettings(flow);
+  const { rates, budgets, weight, maxWaiting, maxWaitMs, backOffOn, ...is } =
+    readFlowSettings(flow);
   const amount = (count: number, unit: string) =>
     unit === CALLS_UNIT ? counted(count, "start") : `${count} ${unit}`;
   const zone = flow.time_zone === undefined ? "" : ` in ${flow.time_zone}`;
@@ -43,7 +44,9 @@ export function listRuleLimits({
       const atOnce = burst === undefined ? "" : `, ${burst} at once`;
       return `at most ${amount(count, unit)} in ${inWords(periodMs)}${atOnce}`;
     }),
-    ...budgets.map(({ count, unit, per }) => `a budget of ${amount(count, unit)} per ${per}${zone}`),
+    ...budgets.map(
+      ({ count, unit, per }) => `a budget of ${amount(count, unit)} per ${per}${zone}`,
+    ),
     is.refusesWhenSpent && "a spent budget refuses calls",
     weight !== undefined && `weight ${weight}`,
     maxWaiting !== undefined && `beyond ${maxWaiting} waiting, the ${dropped} call is refused`,

@@ -5,9 +5,9 @@ import {
   parseDeclaredRules,
   RULES_METADATA,
 } from "#core/model/flow/declared-rules";
-import { describeRuleLimits } from "./rule-words.ts";
 import type { ServiceRevision } from "./latest-services.ts";
 import { type FlowRule, findDifferentLimits, writtenPatternOf } from "./rule-document.ts";
+import { describeRuleLimits } from "./rule-words.ts";
 import type { StoredService } from "./schema-document.ts";
 
 const parsed = new WeakMap<StoredService, readonly DeclaredRule[]>();
@@ -56,7 +56,9 @@ export function findDeclaredRuleConflict(services: Iterable<StoredService>): str
       first.set(rule.pattern, other);
       const fields = [
         ...findDifferentLimits(other.rule, rule),
-        ...(["description", "scoped"] as const).filter((field) => other.rule[field] !== rule[field]),
+        ...(["description", "scoped"] as const).filter(
+          (field) => other.rule[field] !== rule[field],
+        ),
       ];
       if (fields.length === 0) continue;
       return (

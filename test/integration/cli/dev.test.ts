@@ -43,11 +43,13 @@ function openProject(folder: string, ports: readonly number[]) {
   }
 
   /** Writes a service of the official SDK as one file. */
-  function writeService(handlers: string): void {
+  function writeService(handlers: string, rules: readonly object[] = []): void {
+    const metadata = JSON.stringify({ "stet.rules": JSON.stringify(rules) });
     writeFileSync(
       join(folder, "app.mjs"),
       `import * as restate from "@restatedev/restate-sdk";
-      const shop = restate.service({ name: "Shop", handlers: { ${handlers} } });
+      const handlers = { ${handlers} };
+      const shop = restate.service({ name: "Shop", metadata: ${metadata}, handlers });
       restate.serve({ services: [shop], port: Number(process.env.PORT) });`,
     );
   }
@@ -81,16 +83,20 @@ test("a service is started, shown at work, and registered again when it is edite
   const { folder, ports, develop, writeService, call } = project;
   const script = `'${process.execPath}' app.mjs`;
   writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts: { dev: script } }));
-  writeService(`
+  writeService(
+    `
     price: async () => 5,
     pay: async () => { throw new restate.TerminalError("card declined", { errorCode: 409 }); },
     mail: async (context) => {
       if (globalThis.wasDown) return "sent";
       globalThis.wasDown = true;
       throw new Error("mail server is down");
-    },`);
+    },`,
+    [{ pattern: "old", concurrency: 1 }],
+  );
   const development = develop();
   await development.whenSaid("Registered");
+  await development.whenSaid("Rule old: at most 1 call at a time");
   expect(development.output).toContain(`http://localhost:${ports[1]}/ui/`);
 
   expect(await call("price")).toBe(5);
@@ -105,11 +111,20 @@ test("a service is started, shown at work, and registered again when it is edite
 
   const metadata = JSON.stringify({ "stet.concurrency": "2", "stet.limits": "shop" });
   const discount = `restate.handlers.handler({ metadata: ${metadata} }, async () => 1)`;
-  writeService(`price: async () => 6, discount: ${discount}`);
+  writeService(`price: async () => 6, discount: ${discount}`, [{ pattern: "new", concurrency: 2 }]);
   await development.whenSaid("Registered", 2);
   await development.whenSaid("Shop/discount: at most 2 calls at a time");
   await development.whenSaid("has no effect (did you mean stet.limit?");
   expect([await call("price"), await call("discount")]).toEqual([6, 1]);
+
+  await development.whenSaid("The rule old is deleted");
+  const rulesFile = join(folder, "rules.toml");
+  writeFileSync(rulesFile, '[[rules]]\npattern = "new"\nrates = "5/1m"');
+  await development.whenSaid(`"rules.toml" is wrong: Rule 'new': rates: invalid type`);
+  writeFileSync(rulesFile, '[[rules]]\npattern = "new"\nconcurrency = 3');
+  await development.whenSaid("The rule new is changed: concurrency");
+  rmSync(rulesFile);
+  await development.whenSaid("The rule new is changed: concurrency", 2);
 
   expect(await development.end("SIGINT")).toBe(0);
   await expect(fetch(`http://127.0.0.1:${ports[3]}/health`)).rejects.toThrow();

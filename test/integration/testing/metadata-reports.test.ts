@@ -195,3 +195,114 @@ test("Restate's routes refuse a pattern that needs a hash, and ours take it", as
     [200, ["mail/eve@example.com"]],
   ]);
 });
+
+const MODEL_RULES = [
+  { pattern: "llm", concurrency: 50 },
+  { pattern: "llm/*", scoped: true, budgets: ["20000words/1mo"], when_spent: "refuse" },
+];
+
+/** Serves two services that declare rules, and registers them under a path of the endpoint. */
+function registerDeclaring(flags: string, rules: readonly object[] = MODEL_RULES, others = rules) {
+  const services = Object.entries({ Ask: rules, Sum: others }).map(([name, own]) => {
+    const metadata = { "stet.rules": JSON.stringify(own) };
+    return restate.service({ name, metadata, handlers: { run: async () => 1 } });
+  });
+  serveChat = restate.createEndpointHandler({ services, logger: () => {} });
+  const { port } = endpoint.address() as AddressInfo;
+  return attempt(`deployments register http://127.0.0.1:${port}/${flags} --yes`);
+}
+
+/** Returns the concurrency of each rule for `llm`. It reads no SQL, which would take seconds. */
+async function llmLimits(): Promise<Record<string, string | undefined>> {
+  const { printed } = await stet("services describe Ask");
+  return Object.fromEntries([...printed.matchAll(/^Rule (\S+): (.*)/gm)].map((m) => m.slice(1)));
+}
+
+const declaredNotices = async () =>
+  (await noticesOf("LIMIT_UNMATCHED")).filter((text) => text.includes("llm"));
+
+test("wrong and conflicting declarations are refused", async () => {
+  expect((await registerDeclaring("v1", [{ pattern: "llm", rates: ["5"] }])).noted).toContain(
+    'stet.rules of the service Ask is wrong: in the rule "llm", rates is invalid',
+  );
+  expect((await registerDeclaring("v1", MODEL_RULES, [{ pattern: "llm" }])).noted).toContain(
+    "The services Ask and Sum declare the rule llm differently in stet.rules: see concurrency",
+  );
+});
+
+test("declared rules are a warning and a notice until --apply-rules sets them", async () => {
+  const plain = await registerDeclaring("v1");
+  expect(plain.noted.match(/rule llm\/\*, but .* --apply-rules/g)).toHaveLength(1);
+  expect(plain.printed.match(/Rule llm: declared, but not set: at most 50 calls/g)).toHaveLength(1);
+
+  const planned = await registerDeclaring("v2 --apply-rules --dry-run");
+  expect(planned).toMatchObject({
+    printed: expect.stringContaining("llm will be created"),
+    noted: "",
+  });
+  expect(await declaredNotices()).toHaveLength(1);
+
+  expect((await registerDeclaring("v1 --apply-rules")).printed).toContain("Rules: 2 set");
+  expect(await llmLimits()).toEqual({
+    llm: "at most 50 calls at a time",
+    "llm/*": "a budget of 20000 words per month; a spent budget refuses calls",
+  });
+  expect(await declaredNotices()).toEqual([]);
+});
+
+test("an operator's own values get a line, and no warning", async () => {
+  expect((await stet("rules set llm --concurrency 3")).noted).toBe("");
+  expect((await stet("rules set llm/acme --budget 5words/1d")).noted).not.toContain("Warning");
+
+  expect(await registerDeclaring("v2")).toMatchObject({
+    printed: expect.stringContaining("3 calls at a time (the code declares: at most 50 calls"),
+    noted: "",
+  });
+  expect(await declaredNotices()).toEqual([]);
+});
+
+test("a gradual release only adds rules, and changes the others once it is promoted", async () => {
+  const rules = [...MODEL_RULES, { pattern: "llm/*/*", concurrency: 7 }];
+  const started = await registerDeclaring("v3 --apply-rules --share 10%", rules);
+  expect(started.printed).toContain("The rule llm keeps its concurrency: the release is running");
+  expect((await llmLimits())["llm"]).toMatch(/^at most 3 /);
+
+  await stet(`releases promote ${/dp_\w+/.exec(started.printed)?.[0]} --yes`);
+  expect((await llmLimits())["llm/*/*"]).toBe("at most 7 calls at a time");
+  expect((await registerDeclaring("v1 --apply-rules")).printed).toContain("have replaced this one");
+  await registerDeclaring("v3 --apply-rules");
+
+  expect((await llmLimits())["llm"]).toBe("at most 50 calls at a time");
+});
+
+test("the rules of a test win over those of the code, until it replaces them", async () => {
+  await server.setRules({ llm: { concurrency: 1 } });
+  const { port } = endpoint.address() as AddressInfo;
+  const uri = `http://127.0.0.1:${port}/v4`;
+  await registerDeclaring("v4 --dry-run", [...MODEL_RULES, { pattern: "new", concurrency: 2 }]);
+  await request(`${server.adminAPIBaseUrl()}/deployments`, { uri });
+  expect(await llmLimits()).toMatchObject({
+    llm: expect.stringMatching(/^at most 1 call /),
+    new: "at most 2 calls at a time",
+  });
+
+  await server.setRules({});
+
+  expect((await llmLimits())["llm"]).toBe("at most 50 calls at a time");
+});
+
+// This test comes last, since the server needs tokens from then on.
+test("a deployer cannot apply rules, and the audit log names those that an admin sets", async () => {
+  const create = async (words: string) =>
+    (await stet(`access create ${words} --yes`)).printed.trim();
+  const admin = `--auth-token ${await create("root --role admin")}`;
+  const deployer = `--auth-token ${await create(`ci --role deployer ${admin}`)}`;
+  const rules = [{ pattern: "guarded", concurrency: 1 }];
+
+  const refused = await registerDeclaring(`v5 --apply-rules ${deployer}`, rules);
+  expect(refused.noted).toContain("needs the role admin, or deployer together with operator");
+  expect((await stet(`deployments list ${admin}`)).printed).not.toContain("/v5");
+
+  await registerDeclaring(`v5 --apply-rules ${admin}`, rules);
+  expect((await stet(`audit list ${admin}`)).printed).toMatch(/root.*put_rules.*guarded/);
+});

@@ -1,7 +1,10 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import * as restate from "@restatedev/restate-sdk";
@@ -37,7 +40,10 @@ const writer = restate.service({
 });
 const chat = restate.object({
   name: "Chat",
-  metadata: { "stet.expires-after": "30d" },
+  metadata: {
+    "stet.expires-after": "30d",
+    "stet.rules": '[{"pattern":"a","concurrency":1},{"pattern":"b","concurrency":1}]',
+  },
   handlers: {
     say: async (context: restate.ObjectContext) => context.set("text", "hello"),
     read: (context: restate.ObjectContext) => context.get("text"),
@@ -46,13 +52,16 @@ const chat = restate.object({
 const deployment = createServer(
   restate.createEndpointHandler({ services: [sleeper, writer, chat] }),
 );
+const folder = mkdtempSync(join(tmpdir(), "stet-test-server-"));
 let server: ChildProcess;
 let urls: Readonly<Record<"ingress" | "admin" | "control", string>>;
 
 beforeAll(async () => {
   await once(deployment.listen(0, "127.0.0.1"), "listening");
   const uri = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
-  const flags = ["--deployment", uri, "--ingress-port", `${ingressPort}`];
+  const file = join(folder, "rules.toml");
+  writeFileSync(file, '[[rules]]\npattern = "b"\nconcurrency = 2\n');
+  const flags = ["--rules-file", file, "--deployment", uri, "--ingress-port", `${ingressPort}`];
   server = spawn(STET, ["test-server", ...flags], {
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -68,6 +77,7 @@ afterAll(async () => {
   server.kill();
   expect(await hasEnded).toEqual([0, null]);
   deployment.close();
+  rmSync(folder, { recursive: true });
 });
 
 async function ask(path: string, question?: object): Promise<Record<string, unknown>> {
@@ -152,4 +162,21 @@ test.each([
   expect(started.exitCode).toBe(1);
   expect(said).toContain(reason);
   expect(said).not.toMatch(/^ +at |log of the node/m);
+});
+
+test("the rules of code and file apply, and come back when those of a test end", async () => {
+  const limits = async () => {
+    const described = await (await fetch(`${urls.admin}/services/Chat`)).text();
+    return [...described.matchAll(/"Rule (.)","text":"at most (\d)/g)].map((m) => `${m[1]}${m[2]}`);
+  };
+  expect(await limits()).toEqual(["a1", "b2"]);
+
+  await ask("rules", { rules: { a: { concurrency: 3 }, b: { concurrency: 3 } } });
+  expect(await limits()).toEqual(["a3", "b3"]);
+  await ask("rules", { rules: { a: { concurrency: 4 } } });
+  expect(await limits()).toEqual(["a4", "b2"]);
+  expect(await ask("rules", { a: {} })).toEqual({ message: expect.stringContaining("Send rules") });
+
+  await ask("reset", {});
+  expect(await limits()).toEqual(["a1", "b2"]);
 });

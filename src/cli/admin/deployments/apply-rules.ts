@@ -55,8 +55,8 @@ export async function applyRulesOnly(
   if (done.rule_changes === undefined) throw cannotApplyRules("No rule was set");
   const count = (...kinds: readonly string[]) =>
     done.rule_changes?.filter(({ change }) => kinds.includes(change)).length;
-  const counts = `${count("created", "changed")} set, ${count("unchanged", "kept")} left as they were`;
-  run.report({ ...done, changes: [] }, `Rules: ${counts}`);
+  const [set, left] = [count("created", "changed"), count("unchanged", "kept")];
+  run.report({ ...done, changes: [] }, `Rules: ${set} set, ${left} left as they were`);
   run.note("These are the rules of the registered code. To read it again, add --force");
   return 0;
 }

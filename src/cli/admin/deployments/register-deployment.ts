@@ -20,7 +20,13 @@ import {
 import { describeReleaseState } from "../releases/release-words.ts";
 import { describeReplay, replayOnNode, reportReplayOutcome } from "../replay-calls.ts";
 import { noteOverridingSettings, reportExpiryForecasts } from "../services/service-expiry.ts";
-import { APPLY_RULES_HELP, applyRulesOnly, cannotApplyRules, planWithRules, ruleFieldsOf } from "./apply-rules.ts";
+import {
+  APPLY_RULES_HELP,
+  applyRulesOnly,
+  cannotApplyRules,
+  planWithRules,
+  ruleFieldsOf,
+} from "./apply-rules.ts";
 import { readDeploymentDependents } from "./deployment-states.ts";
 import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./id-token-flags.ts";
 import { readExtraHeaders, readPairs, repeated } from "./pair-flags.ts";

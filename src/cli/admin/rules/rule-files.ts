@@ -6,11 +6,7 @@ import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { RULES_KIND } from "#platform/config/declaration-file";
 import { adminCommand, withAction } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
-import {
-  type ApplyOptions,
-  applyDeclaredSetFile,
-  createApplyCommand,
-} from "../declared-sets.ts";
+import { type ApplyOptions, applyDeclaredSetFile, createApplyCommand } from "../declared-sets.ts";
 import { flowSettingsOf, type RuleRow, readRules } from "./read-rules.ts";
 
 interface AppliedRules {
