@@ -306,7 +306,9 @@ describe("the manual", () => {
   test("prints only code that runs here", () => {
     const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
     const dense = (code: string) => code.replace(/^import .*/m, "").replaceAll(/,?\s+/g, "");
-    const blocks = [...read("../../../docs/library.md").matchAll(/```ts\n(.*?)```/gs)];
+    const [, inReadme] = read("../../../README.md").split("## An agent for many tenants");
+    const pages = read("../../../docs/library.md") + inReadme;
+    const blocks = [...pages.matchAll(/```ts\n(.*?)```/gs)];
     const source = dense(read("library-manual.ts"));
 
     expect(blocks).not.toEqual([]);
