@@ -14,6 +14,7 @@ const SCALE_PARTS = [
   "schedules",
   "operations",
   "outage",
+  "slow-recovery",
   "overload",
 ] as const;
 const CONSOLE_PARTS = ["index", "requests", "pages", "consoles", "calls"] as const;

@@ -13,6 +13,7 @@ import { align, writeResults } from "./report.ts";
 import { measureSchedules } from "./schedules.ts";
 import type { Target } from "./servers.ts";
 import { Server } from "./servers.ts";
+import { measureSlowRecovery } from "./slow-recovery.ts";
 
 const SUSPENDED = 100_000;
 const TIMERS = 1_000_000;
@@ -60,6 +61,7 @@ export async function runScale(options: Options, directory: string): Promise<str
         else if (part === "completed") await scale.completed();
         else if (part === "schedules") await scale.schedules();
         else if (part === "outage") await scale.outage();
+        else if (part === "slow-recovery") await scale.slowRecovery();
         else if (part === "overload") await scale.overload();
         else await scale.operations();
       } catch (error) {
@@ -203,6 +205,17 @@ class Scale {
       } finally {
         again.stop();
       }
+    });
+  }
+
+  /** Long calls wait for a deployment that is down, and then it comes back. */
+  slowRecovery(): Promise<void> {
+    const { portBase } = this.#options;
+    return measureSlowRecovery({
+      server: { target: this.#target, directory: this.#directory, portBase },
+      deploymentPort: portBase + DEPLOYMENT_PORT_OFFSET,
+      scaled: (count) => this.#scaled(count),
+      report: (what, value) => this.#report(what, value),
     });
   }
 

@@ -83,8 +83,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** The due time of the retry, if the current attempt was started before that time. */
   skippedRetryAtMs: number | undefined;
   /**
-   * The monotonic time of the deployment's first message that was no failure. Only set while
-   * invocations are parked, for `RetryWindow`.
+   * The monotonic time of the deployment's first message that was no failure. Only set during
+   * an outage, for `RetryWindow`.
    */
   answeredAtMs: number | undefined;
   /** True if the invocation has failed before, and has waited for this retry in the store. */

@@ -536,7 +536,6 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   ): void {
     active.leaveAttempt();
     active.limits?.endAttempt();
-    this.#outages.remove(active);
     if (phase === "over") {
       active.end();
       this.#forget(active);

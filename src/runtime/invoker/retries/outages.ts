@@ -1,7 +1,7 @@
 import type { ChurningMap } from "#base/churning-map";
 import type { DeploymentId, InvocationId } from "#core/model/index";
 import type { ActiveInvocation, ActiveInvocationDriver } from "../active-invocation.ts";
-import type { Deadlines } from "../deadlines.ts";
+import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import { FREE_SLOTS_BACKOFF_MS_MIN } from "../limits/invocation-limits.ts";
 import type { TrackedInvocation } from "../node-invoker.ts";
@@ -12,6 +12,7 @@ import type { InvocationDestination } from "../queues/stored-queues.ts";
 import { ParkedInvocations, type RetryState } from "./parked-invocations.ts";
 import { RETRY_ROUNDING_MS_MAX } from "./retry-backlog.ts";
 import { decideRetry } from "./retry-policy.ts";
+import { RetryWindow, WINDOW_CHECK_INTERVAL_MS } from "./retry-window.ts";
 
 /**
  * An outage with fewer waiting invocations than this gets no special handling: each sends its own
@@ -33,12 +34,14 @@ const GATEWAY_DOWN_MS = 5_000;
  */
 const GATEWAY_GAP_MS = 120_000;
 /**
- * When a deployment recovers, waiting retries start ahead of time. At most this many of them may
- * await a response at once.
+ * When a deployment recovers, waiting retries start ahead of time. At first they do so only while
+ * fewer than this many retries await a response.
  */
-const STARTED_MAX = 128;
+const EARLY_WINDOW_MIN = 128;
 
-interface Outage {
+/** The deadline of an outage is its next check whether more retries can start early. */
+interface Outage extends Deadline {
+  readonly deploymentId: DeploymentId | undefined;
   /** The invocations that back off and are not parked. None of them is queued in `SlotQuota`. */
   readonly waiting: IntrusiveQueue<SlotWaiter>;
   /** Monotonic time at which an attempt last found the deployment down. */
@@ -53,7 +56,8 @@ interface Outage {
    */
   readonly services: Map<string, { failedAtMs: number; probedAtMs: number }>;
   isLarge: boolean;
-  startedCount: number;
+  /** Counts all retries of the outage, but holds back only those that would start early. */
+  readonly window: RetryWindow;
 }
 
 export interface DeploymentOutagesOptions {
@@ -77,7 +81,6 @@ export class DeploymentOutages {
   readonly parked: ParkedInvocations;
   readonly #parts: DeploymentOutagesOptions;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
-  readonly #started = new Map<ActiveInvocation, Outage>();
   /** Monotonic times of the first and last gateway error since each deployment's last response. */
   readonly #gatewayErrors = new Map<DeploymentId | undefined, [firstMs: number, lastMs: number]>();
 
@@ -99,14 +102,18 @@ export class DeploymentOutages {
   /** Adds an invocation that starts to back off because its attempt found the deployment down. */
   add(active: ActiveInvocation, failedAtMs: number): void {
     const known = this.#outages.get(active.lastDeploymentId);
-    const outage = known ?? {
+    const outage: Outage = known ?? {
+      deploymentId: active.lastDeploymentId,
       waiting: new IntrusiveQueue<SlotWaiter>(),
       failedAtMs,
       reachedAtMs: Number.NEGATIVE_INFINITY,
       probe: undefined,
       services: new Map(),
       isLarge: false,
-      startedCount: 0,
+      window: new RetryWindow(EARLY_WINDOW_MIN),
+      dueMs: 0,
+      heapIndex: NOT_SCHEDULED,
+      fire: () => this.#startEarly(outage),
     };
     if (known === undefined) this.#outages.set(active.lastDeploymentId, outage);
     outage.waiting.join(active);
@@ -179,22 +186,15 @@ export class DeploymentOutages {
     }
   }
 
-  /**
-   * Stops tracking an invocation in its deployment's outage, when it stops backing off or its
-   * attempt ends.
-   */
+  /** Takes an invocation that stops backing off out of its deployment's outage. */
   remove(active: ActiveInvocation): void {
-    const startedBy = this.#started.size > 0 ? this.#started.get(active) : undefined;
-    if (startedBy !== undefined) {
-      startedBy.startedCount--;
-      this.#started.delete(active);
-    }
     if (this.#outages.size === 0) return;
-    const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
-    if (waiting === undefined || active.line !== waiting) return;
-    waiting.remove(active);
-    if (waiting.count > 0 || this.parked.hasAny(active.lastDeploymentId)) return;
+    const outage = this.#outages.get(active.lastDeploymentId);
+    if (outage === undefined || active.line !== outage.waiting) return;
+    outage.waiting.remove(active);
+    if (outage.waiting.count > 0 || this.parked.hasAny(active.lastDeploymentId)) return;
     this.#outages.delete(active.lastDeploymentId);
+    this.#parts.deadlines.cancel(outage);
   }
 
   /** Starts an invocation's due retry, or counts the retry as failed without sending it. */
@@ -212,8 +212,9 @@ export class DeploymentOutages {
   #retryDue(active: ActiveInvocation): void {
     const outage = this.#outages.get(active.lastDeploymentId);
     if (outage !== undefined && outage.probe === undefined) outage.probe = active;
-    this.remove(active);
-    this.#parts.retry(active);
+    // A due retry starts in any case. The check drops ended retries, which a long outage piles up.
+    outage?.window.hasCapacity(this.#parts.options.clock.monotonicMs());
+    this.#start(outage, active);
   }
 
   /**
@@ -300,35 +301,46 @@ export class DeploymentOutages {
    * waiting invocations early.
    */
   noteAnswer(active: ActiveInvocation): void {
-    if (this.parked.size > 0) active.answeredAtMs ??= this.#parts.options.clock.monotonicMs();
-    this.remove(active);
     if (this.#gatewayErrors.size > 0) this.#gatewayErrors.delete(active.lastDeploymentId);
     if (this.#outages.size === 0) return;
-    const deploymentId = active.lastDeploymentId;
-    const outage = this.#outages.get(deploymentId);
+    active.answeredAtMs ??= this.#parts.options.clock.monotonicMs();
+    const outage = this.#outages.get(active.lastDeploymentId);
     // Ignore attempts from before the failure: a stopping deployment still responds on open
     // connections.
     if (outage?.isLarge !== true || active.startedAtMs < outage.failedAtMs) return;
     this.noteReached(active);
-    while (outage.startedCount < STARTED_MAX) {
-      const first = outage.waiting.first as ActiveInvocation | undefined;
+    this.#startEarly(outage);
+  }
+
+  /** Starts waiting invocations while the window has capacity. */
+  #startEarly(outage: Outage): void {
+    const { window, waiting, deploymentId } = outage;
+    const { options, deadlines } = this.#parts;
+    while (this.#outages.get(deploymentId) === outage && outage.reachedAtMs >= outage.failedAtMs) {
+      if (!window.hasCapacity(options.clock.monotonicMs())) {
+        // The next response may be a whole call away, so do not wait for it to fill a wide window.
+        if (window.hasGrown) deadlines.schedule(outage, WINDOW_CHECK_INTERVAL_MS);
+        return;
+      }
+      const first = waiting.first as ActiveInvocation | undefined;
       const next = first ? { active: first, isDue: false } : this.parked.unparkNext(deploymentId);
       if (next === undefined) return;
-      this.#start(outage, next.active, next.isDue);
+      const { active, isDue } = next;
+      if (!isDue) {
+        // A retry that starts early, because the deployment is back, is an extra attempt. It uses
+        // no retry budget and does not shift the scheduled retries.
+        active.skippedRetryAtMs = active.nextRetryAtMs;
+        active.budgetUsed--;
+        active.failuresSinceEntry--;
+      }
+      this.#start(outage, active);
     }
   }
 
-  #start(outage: Outage, active: ActiveInvocation, isDue: boolean): void {
+  #start(outage: Outage | undefined, active: ActiveInvocation): void {
     this.remove(active);
-    this.#started.set(active, outage);
-    outage.startedCount++;
-    if (!isDue) {
-      // A retry that starts early, because the deployment is back, is an extra attempt. It uses no
-      // retry budget and does not shift the scheduled retries.
-      active.skippedRetryAtMs = active.nextRetryAtMs;
-      active.budgetUsed--;
-      active.failuresSinceEntry--;
-    }
+    active.answeredAtMs = undefined;
     this.#parts.retry(active);
+    outage?.window.add(active);
   }
 }

@@ -11,6 +11,8 @@ import { RetryWindow, WINDOW_CHECK_INTERVAL_MS } from "./retry-window.ts";
 export const RETRY_ROUNDING_MS_MAX = 64;
 /** The backlog yields to the event loop after processing this many due retries. */
 const RETRIES_PER_TICK_MAX = 10_000;
+/** At first, this many due retries may await a response at once. */
+const DUE_WINDOW_MIN = 1_024;
 
 export interface RetryBacklogOptions {
   readonly rows: ParkedRows<unknown>;
@@ -39,7 +41,7 @@ export class RetryBacklog implements Deadline {
   readonly #parts: RetryBacklogOptions;
   readonly #batches = new Map<number, Batch>();
   readonly #due: ParkedRow;
-  readonly #window = new RetryWindow();
+  readonly #window = new RetryWindow(DUE_WINDOW_MIN);
   /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
   count = 0;
 

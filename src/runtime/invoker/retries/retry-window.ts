@@ -9,15 +9,10 @@ export const WINDOW_CHECK_INTERVAL_MS = 50;
  * only when the handler ends.
  */
 const TAKEN_MS = 250;
-/**
- * The window is the number of retries that may lack a response. It begins at the minimum, since
- * more would only slow a deployment that is behind.
- */
-const WINDOW_MIN = 1_024;
 const WINDOW_MAX = 32_768;
 /**
  * Growth for each success. It is steep because a long handler shows its first success late: one
- * full window of successes allows 17,000 retries.
+ * window of 1,024 successes allows 17,000 retries.
  */
 const GROWTH = 16;
 /** Reduction for each failure. The window shrinks if more than a fifth of the retries fail. */
@@ -26,7 +21,8 @@ const REDUCTION = 4 * GROWTH;
 const LONG_MS = 60_000;
 
 /**
- * Bounds the retries from one `RetryBacklog` that their deployment has not responded to.
+ * Bounds the retries that a deployment has not responded to. `RetryBacklog` paces the due retries
+ * of a service with it, and `DeploymentOutages` the retries that start ahead of their backoff.
  *
  * A late response can mean a long handler, which needs a wide window, or a queue inside the
  * deployment, which a wide window makes longer. So the window grows only for a success that cannot
@@ -35,30 +31,52 @@ const LONG_MS = 60_000;
  */
 export class RetryWindow {
   /** The retries without a response, in the order of their start. */
-  #unanswered: ActiveInvocation[] = [];
-  #size = WINDOW_MIN;
+  readonly #unanswered = new Set<ActiveInvocation>();
+  readonly #sizeMin: number;
+  /** The number of retries that may lack a response. */
+  #size: number;
   /**
    * The number of retries without a response at which `#unanswered` must be checked again, before
    * more retries start.
    */
-  #capacity = UNTAKEN_MAX;
+  #capacity: number;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #fastestMs = Number.POSITIVE_INFINITY;
 
+  /** The window begins at its minimum, since more would only slow a deployment that is behind. */
+  constructor(sizeMin: number) {
+    this.#sizeMin = sizeMin;
+    this.#size = sizeMin;
+    this.#capacity = Math.min(sizeMin, UNTAKEN_MAX);
+  }
+
+  /** Whether successes have shown that the deployment can take more than the minimum. */
+  get hasGrown(): boolean {
+    return this.#size > this.#sizeMin;
+  }
+
+  /** Adds a retry that starts now. It replaces an earlier retry of the same invocation. */
   add(active: ActiveInvocation): void {
-    this.#unanswered.push(active);
+    this.#unanswered.delete(active);
+    this.#unanswered.add(active);
   }
 
   /** @param nowMs the monotonic time */
   hasCapacity(nowMs: number): boolean {
-    if (this.#unanswered.length < this.#capacity) return true;
-    if (nowMs - this.#checkedAtMs < WINDOW_CHECK_INTERVAL_MS) return false;
+    const unanswered = this.#unanswered;
+    if (unanswered.size < this.#capacity) return true;
+    // A small window is cheap to check, and the interval would slow the retries of short calls.
+    const isLarge = unanswered.size >= UNTAKEN_MAX;
+    if (isLarge && nowMs - this.#checkedAtMs < WINDOW_CHECK_INTERVAL_MS) return false;
     this.#checkedAtMs = nowMs;
     this.#resize();
-    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
-    const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
-    this.#capacity = Math.min(this.#size, taken.length + UNTAKEN_MAX);
-    return this.#unanswered.length < this.#capacity;
+    let taken = 0;
+    for (const active of unanswered) {
+      if (isTaken(active, nowMs - LONG_MS)) unanswered.delete(active);
+      else if (isTaken(active, nowMs - TAKEN_MS)) taken++;
+    }
+    this.#capacity = Math.min(this.#size, taken + UNTAKEN_MAX);
+    return unanswered.size < this.#capacity;
   }
 
   #resize(): void {
@@ -68,12 +86,12 @@ export class RetryWindow {
       if (active.answeredAtMs !== undefined) {
         const waitMs = active.answeredAtMs - active.startedAtMs;
         this.#fastestMs = Math.min(this.#fastestMs, waitMs);
-        const hasOvertaken = 2 * overtaken >= this.#unanswered.length;
+        const hasOvertaken = 2 * overtaken >= this.#unanswered.size;
         if (hasOvertaken || waitMs <= 2 * this.#fastestMs) size += GROWTH;
       } else if (hasEnded(active)) size -= REDUCTION;
       else overtaken++;
     }
-    this.#size = Math.max(WINDOW_MIN, Math.min(size, WINDOW_MAX));
+    this.#size = Math.max(this.#sizeMin, Math.min(size, WINDOW_MAX));
   }
 }
 
@@ -88,5 +106,5 @@ function isTaken(active: ActiveInvocation, sentByMs: number): boolean {
 }
 
 function hasEnded({ phase }: ActiveInvocation): boolean {
-  return phase === "over" || phase === "backing-off";
+  return phase === "over" || phase === "recording" || phase === "backing-off";
 }

@@ -52,7 +52,8 @@ test("all start as fast as the deployment answers, each once, and none that has 
     batches.push(streams.length);
     for (const stream of streams) answer(stream);
   }
-  expect(batches).toEqual([128, 128, 128, 66]);
+  // The successes of the first batch widen the window for all others.
+  expect(batches).toEqual([128, 322]);
   expect(outage.stayDown(2_000)).toBe(0);
   expect(outage.node.invoker.statistics().invocations).toBe(0);
 });
