@@ -1,8 +1,10 @@
 // `make bench`: see --help.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
+import { isolateNetwork } from "../fixtures/loopback.ts";
 import { EXIT_USAGE, explainUsage } from "../fixtures/usage-error.ts";
 import { runBackups } from "./backups.ts";
 import { compare } from "./compare.ts";
@@ -59,6 +61,7 @@ async function main(): Promise<number> {
     console.error(missing.join("\n"));
     return EXIT_USAGE;
   }
+  if (options.targets.includes("oracle")) await isolateNetwork();
   const directory = mkdtempSync(join(tmpdir(), "bench-"));
   process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
   const errors = await RUNS[options.mode](options, directory);

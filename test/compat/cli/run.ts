@@ -2,6 +2,7 @@
  * `make cli-compat`: the official command line against the original server and against Stet, and
  * `stet` with the same words. Prints a line per command: same, explained, or what differs.
  */
+
 import { execFile } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -10,6 +11,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { isolateNetwork } from "../../fixtures/loopback.ts";
 import { NodeProcess, type Target } from "../../fixtures/node-process.ts";
 import { explainUsage, readFlags } from "../../fixtures/usage-error.ts";
 import { listen } from "../conformance/support/serving/listen.ts";
@@ -55,6 +57,7 @@ async function main(): Promise<number> {
     process.stdout.write(HELP);
     return 0;
   }
+  await isolateNetwork();
   const lines = COMMAND_LINES.filter(({ words }) => words.includes(values.filter));
   const silent = createServer((socket) => socket.destroy());
   const addresses = {

@@ -6,6 +6,7 @@
  */
 
 import { parseArgs } from "node:util";
+import { isolateNetwork } from "../../fixtures/loopback.ts";
 
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { allChecks } from "./checks/index.ts";
@@ -57,6 +58,8 @@ const open: { fixture?: Fixture } = {};
 
 async function main(): Promise<number> {
   const options = readOptions();
+  const hasOracle = options.ways.some(({ target }) => target === "oracle");
+  if (hasOracle && options.running === undefined) await isolateNetwork();
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     process.on(signal, () => {
       const closing = open.fixture?.close() ?? Promise.resolve();

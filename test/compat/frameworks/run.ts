@@ -1,10 +1,12 @@
 // `make frameworks`: the agents of `docs/frameworks.md` repeat no recorded step.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { runOnLoopback } from "../../fixtures/loopback.ts";
 import { explainUsage, readFlags, UsageError } from "../../fixtures/usage-error.ts";
 import { EXAMPLES, type Example, FOLDER, SOURCES } from "./examples.ts";
 
@@ -60,7 +62,7 @@ async function main(): Promise<number> {
     console.log(`FAILED  ${registry} has not installed the packages`);
     return 1;
   }
-  return runOnLoopback(names);
+  return runOnLoopback([join(import.meta.dirname, "on-loopback.ts"), ...names]);
 }
 
 /** Installs only if the pins have changed. Returns false if the installation fails. */
@@ -82,17 +84,6 @@ async function install(registry: Example["registry"]): Promise<boolean> {
   clearInterval(progress);
   if (code === 0) writeFileSync(stamp, wanted);
   return code === 0;
-}
-
-/** Without a network, no framework can reach a real model or send telemetry. */
-async function runOnLoopback(names: readonly string[]): Promise<number> {
-  const unshare = process.getuid?.() === 0 ? ["--net"] : ["--net", "--map-root-user"];
-  const shell = ["sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
-  const script = [process.execPath, join(import.meta.dirname, "on-loopback.ts"), ...names];
-  const child = spawn("unshare", [...unshare, ...shell, ...script], { stdio: "inherit" });
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => child.kill(signal));
-  const [code] = await once(child, "exit");
-  return code === 0 ? 0 : 1;
 }
 
 process.exit(await explainUsage(main));

@@ -8,6 +8,7 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
+import { LOOPBACK_MARK } from "#fixtures/loopback";
 import { until } from "../conformance/support/wait.ts";
 import type { Language } from "./languages.ts";
 import { BUILD_FOLDER } from "./languages.ts";
@@ -23,6 +24,8 @@ export type ProtocolMode = "streaming" | "request-response";
 
 /** Installs and builds what the deployment of `language` needs. */
 export async function prepare(language: Language): Promise<void> {
+  // The run that has isolated this one has prepared it, while it had a network.
+  if (process.env[LOOPBACK_MARK] !== undefined) return;
   mkdirSync(BUILD_FOLDER, { recursive: true });
   for (const { program, parameters, folder } of language.prepare) {
     try {

@@ -1,4 +1,5 @@
 // Proves that deployments built with the official SDKs of other languages work as they are.
+
 import { generateKeyPairSync } from "node:crypto";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -7,6 +8,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { RequestIdentitySigner } from "#runtime/invoker/execution/request-identity";
 import { copyBuild } from "../../fixtures/build-copy.ts";
+import { isolateNetwork } from "../../fixtures/loopback.ts";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { Server } from "../conformance/support/server.ts";
 import type { TargetKind } from "../conformance/support/target.ts";
@@ -49,6 +51,10 @@ interface Outcome {
 
 async function main(): Promise<number> {
   const options = readOptions();
+  if (options.target === "oracle") {
+    for (const language of options.languages) await prepare(language);
+    await isolateNetwork();
+  }
   if (options.target === "stet" && process.env["STET_COMMAND"] === undefined) {
     const build = copyBuild();
     process.on("exit", () => rmSync(build, { recursive: true, force: true }));

@@ -1,8 +1,10 @@
 // `make sql-compat`: the same statements to the original and to Stet, with the same invocations in
 // both, and their answers side by side.
+
 import { writeFileSync } from "node:fs";
 import process from "node:process";
 import { parseArgs } from "node:util";
+import { isolateNetwork } from "#fixtures/loopback";
 import { NodeProcess } from "#fixtures/node-process";
 import { explainUsage, readFlags } from "#fixtures/usage-error";
 import { serveSdk } from "../conformance/support/serving/serve-sdk.ts";
@@ -42,6 +44,7 @@ async function main(): Promise<number> {
     print(HELP);
     return 0;
   }
+  await isolateNetwork();
   return values.record ? record() : compare(values.only);
 }
 

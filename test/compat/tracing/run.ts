@@ -1,4 +1,5 @@
 // `make tracing`: see --help.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -9,6 +10,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
+import { isolateNetwork } from "../../fixtures/loopback.ts";
 import { NodeProcess, type Target } from "../../fixtures/node-process.ts";
 import { printTree, type ReceivedSpan, spansIn, valuesOf } from "../../fixtures/otlp-spans.ts";
 import { explainUsage, readFlags } from "../../fixtures/usage-error.ts";
@@ -79,6 +81,7 @@ async function main(): Promise<number> {
     console.log(`Preparing ${language.name}`);
     await prepare(language);
   }
+  await isolateNetwork();
   const folder = mkdtempSync(join(tmpdir(), "tracing-"));
   const ports = await findFreePorts(5);
   const [grpcPort = 0, httpPort = 0, ...deploymentPorts] = ports;

@@ -4,12 +4,14 @@
  * Needs Linux and `unshare`, not root. Where that is missing, nodes share the loopback interface
  * and nothing can be cut.
  */
+
 import type { ChildProcess } from "node:child_process";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { readlinkSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { findServerPorts, type ServerPorts } from "../../fixtures/free-ports.ts";
+import { ISOLATION_MARK } from "../../fixtures/loopback.ts";
 
 /** Where a node listens, as `host:port`. */
 export interface NodeAddresses {
@@ -35,7 +37,6 @@ export interface Network {
   close(): void;
 }
 
-const ISOLATION_MARK = "STET_TEST_ISOLATED";
 const ISOLATION_FLAGS = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
 /** Nodes talk over one, clients and deployments over the other. */
 const MESH = { bridge: "mesh", prefix: "10.77.1" } as const;

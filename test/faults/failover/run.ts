@@ -1,7 +1,9 @@
 // `make failover-bench`: three real nodes, a fault on one of them, and whom it keeps waiting.
+
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { isIsolated } from "../../fixtures/loopback.ts";
 import { UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { oneOf, print, readCommand, runMain } from "../command.ts";
 import { findMissing, type Target, TestCluster } from "./cluster.ts";
@@ -75,6 +77,9 @@ async function main(): Promise<number> {
   }
   const code = enterNamespaces();
   if (code !== undefined) return code;
+  if (options.targets.includes("oracle") && !isIsolated()) {
+    throw new UsageError("The original asks a public host for updates: it needs unshare and ip");
+  }
   const network = await createNetwork(NODE_COUNT);
   const summaries: FaultSummary[] = [];
   try {

@@ -1,6 +1,8 @@
 // `make ordinary`: what happens to a server every day, tried on real processes, and on the original
 // beside them where it can do the same.
+
 import process from "node:process";
+import { isolateNetwork } from "#fixtures/loopback";
 import { type Target, whyMissing } from "#fixtures/node-process";
 import { UsageError } from "#fixtures/usage-error";
 import { oneOf, print, readCommand, runMain, sumUp } from "../command.ts";
@@ -31,6 +33,7 @@ interface Options {
 async function main(): Promise<number> {
   const options = await readOptions();
   if (options === undefined) return 0;
+  if (options.targets.includes("original")) await isolateNetwork();
   const outcomes: Outcome[] = [];
   for (const scenario of options.scenarios) {
     print(`${scenario.name}: ${scenario.says}`);
