@@ -1,6 +1,6 @@
 import type { ActiveInvocation } from "../active-invocation.ts";
 
-/** Maximum of started retries that the deployment may not have received yet (see `isTaken`). */
+/** Maximum of started retries that the deployment may not have received yet. */
 const UNTAKEN_MAX = 512;
 /** Interval between two checks of which retries the deployment has received. */
 export const WINDOW_CHECK_INTERVAL_MS = 50;
@@ -30,15 +30,15 @@ const LONG_MS = 60_000;
  * half of the other retries.
  */
 export class RetryWindow {
-  /** The retries without a response, in the order of their start. */
-  readonly #unanswered = new Set<ActiveInvocation>();
+  /**
+   * The retries whose outcome has not been counted, in the order of their start. One that has its
+   * response head takes no space in the window, but stays until its first message shows the outcome.
+   */
+  readonly #retries = new Set<ActiveInvocation>();
   readonly #sizeMin: number;
   /** The number of retries that may lack a response. */
   #size: number;
-  /**
-   * The number of retries without a response at which `#unanswered` must be checked again, before
-   * more retries start.
-   */
+  /** The size at which `#retries` must be checked again, before more retries start. */
   #capacity: number;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #fastestMs = Number.POSITIVE_INFINITY;
@@ -57,52 +57,55 @@ export class RetryWindow {
 
   /** Adds a retry that starts now. It replaces an earlier retry of the same invocation. */
   add(active: ActiveInvocation): void {
-    this.#unanswered.delete(active);
-    this.#unanswered.add(active);
+    this.#retries.delete(active);
+    this.#retries.add(active);
   }
 
   /** @param nowMs the monotonic time */
   hasCapacity(nowMs: number): boolean {
-    const unanswered = this.#unanswered;
-    if (unanswered.size < this.#capacity) return true;
+    const retries = this.#retries;
+    if (retries.size < this.#capacity) return true;
     // A small window is cheap to check, and the interval would slow the retries of short calls.
-    const isLarge = unanswered.size >= UNTAKEN_MAX;
+    const isLarge = retries.size >= UNTAKEN_MAX;
     if (isLarge && nowMs - this.#checkedAtMs < WINDOW_CHECK_INTERVAL_MS) return false;
     this.#checkedAtMs = nowMs;
     this.#resize();
-    let taken = 0;
-    for (const active of unanswered) {
-      if (isTaken(active, nowMs - LONG_MS)) unanswered.delete(active);
-      else if (isTaken(active, nowMs - TAKEN_MS)) taken++;
+    let [waiting, untaken] = [0, 0];
+    for (const active of retries) {
+      if (isSettled(active, nowMs - LONG_MS)) retries.delete(active);
+      else if (active.stream?.hasHead !== true) {
+        waiting++;
+        if (!isSent(active, nowMs - TAKEN_MS)) untaken++;
+      }
     }
-    this.#capacity = Math.min(this.#size, taken + UNTAKEN_MAX);
-    return unanswered.size < this.#capacity;
+    this.#capacity = retries.size + Math.min(this.#size - waiting, UNTAKEN_MAX - untaken);
+    return retries.size < this.#capacity;
   }
 
   #resize(): void {
     let size = this.#size;
     let overtaken = 0;
-    for (const active of this.#unanswered) {
+    for (const active of this.#retries) {
       if (active.answeredAtMs !== undefined) {
         const waitMs = active.answeredAtMs - active.startedAtMs;
         this.#fastestMs = Math.min(this.#fastestMs, waitMs);
-        const hasOvertaken = 2 * overtaken >= this.#unanswered.size;
+        const hasOvertaken = 2 * overtaken >= this.#retries.size;
         if (hasOvertaken || waitMs <= 2 * this.#fastestMs) size += GROWTH;
       } else if (hasEnded(active)) size -= REDUCTION;
-      else overtaken++;
+      else if (active.stream?.hasHead !== true) overtaken++;
     }
     this.#size = Math.max(this.#sizeMin, Math.min(size, WINDOW_MAX));
   }
 }
 
-/**
- * Whether the deployment can be assumed to have a retry: its response has begun, or its stream was
- * opened for an attempt that started by `sentByMs`. Also true once the attempt has ended.
- */
-function isTaken(active: ActiveInvocation, sentByMs: number): boolean {
-  const { stream, startedAtMs, answeredAtMs } = active;
-  if (answeredAtMs !== undefined || hasEnded(active)) return true;
-  return stream !== undefined && (stream.hasHead || startedAtMs <= sentByMs);
+/** Whether a retry has succeeded or failed, or was sent by `sentByMs` and is no longer awaited. */
+function isSettled(active: ActiveInvocation, sentByMs: number): boolean {
+  return active.answeredAtMs !== undefined || hasEnded(active) || isSent(active, sentByMs);
+}
+
+/** Whether a retry has a stream, for an attempt that started by `byMs`. */
+function isSent({ stream, startedAtMs }: ActiveInvocation, byMs: number): boolean {
+  return stream !== undefined && startedAtMs <= byMs;
 }
 
 function hasEnded({ phase }: ActiveInvocation): boolean {

@@ -2,6 +2,7 @@
 // head only with the result.
 import { expect, test } from "vitest";
 import type { FakeStream } from "../fake-node.ts";
+import { END, output } from "../messages.ts";
 import { answer, Outage } from "../outage.ts";
 
 const UNPARKED_MAX = 10;
@@ -95,7 +96,18 @@ function recoverEarly(durationOf: DurationOf, respond: Respond = answer) {
 }
 
 test("calls of 20 s do not wait for their backoff once the first have succeeded", () => {
-  expect(recoverEarly(() => 20_000).started).toBe(3_000);
+  // As over a real connection, many heads arrive before the first body.
+  const responding: FakeStream[] = [];
+  const respond: Respond = (stream) => {
+    stream.head();
+    if (responding.push(stream) < 250) return;
+    for (const each of responding.splice(0)) {
+      each.send(output("done"), END);
+      each.end();
+    }
+  };
+
+  expect(recoverEarly(() => 20_000, respond).started).toBe(3_000);
 });
 
 test("early retries do not lengthen the queue of a deployment", () => {
