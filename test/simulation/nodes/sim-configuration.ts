@@ -60,6 +60,10 @@ export function configurationOf(node: ConfiguredNode): StetConfiguration {
           },
     backup: { ...common.backup, ...archive?.backup },
     encryption: { ...common.encryption, ...archive?.encryption },
-    invoker: { ...common.invoker, concurrentAttemptsMax: settings.concurrentAttemptsMax },
+    invoker: {
+      ...common.invoker,
+      concurrentAttemptsMax: settings.concurrentAttemptsMax,
+      memoryBytesMax: settings.invoker?.memoryBytesMax ?? common.invoker.memoryBytesMax,
+    },
   };
 }

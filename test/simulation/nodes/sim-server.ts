@@ -57,6 +57,7 @@ export interface ServerSettings {
   readonly nodeCopies: number;
   readonly segmentBytes: number;
   readonly compactionBytes: number;
+  readonly journalPieceBytes?: number;
   readonly digestIntervalMs: number;
   readonly groupLimits: NonNullable<ClusterOptions["groupLimits"]>;
   readonly timing: NonNullable<ClusterOptions["timing"]>;
@@ -259,7 +260,7 @@ export class SimServer {
 
   async #start(run: ServerRun, options: StartOptions): Promise<void> {
     const { settings, seeds, logger, onDigestReport, archive } = this.environment;
-    const { groupLimits, timing, compactionBytes, digestIntervalMs } = settings;
+    const { groupLimits, timing, compactionBytes, journalPieceBytes, digestIntervalMs } = settings;
     const { name } = this;
     run.node = await startNode({
       ...options,
@@ -291,6 +292,7 @@ export class SimServer {
           compactionBytes,
           // Where the log is compacted early, most journals are replayed in pieces.
           ...(compactionBytes < 2 ** 20 && { journalPieceBytes: 100 }),
+          ...(journalPieceBytes !== undefined && { journalPieceBytes }),
           digestIntervalMs,
           // Where log segments are smallest, a queue has memory for one message at a time.
           outbox: settings.segmentBytes <= 16 * 1024 ? { bytesMax: 1, reservedBytes: 512 } : {},

@@ -4,6 +4,7 @@ import { CONNECTOR_FEATURES } from "./connectors.ts";
 import { FAULT_FEATURES } from "./faults.ts";
 import { LIMIT_FEATURES } from "./limits.ts";
 import { LOAD_FEATURES } from "./loads.ts";
+import { LONG_JOURNALS } from "./long-journals.ts";
 import { OPERATOR_FEATURES } from "./operators.ts";
 import { RELEASE_FEATURES } from "./releases.ts";
 import { WAY_IN_FEATURES } from "./ways-in.ts";
@@ -22,5 +23,6 @@ export const FEATURES: readonly Feature[] = [
   ...OPERATOR_FEATURES,
   ...RELEASE_FEATURES,
   ...LOAD_FEATURES,
+  LONG_JOURNALS,
   ...FAULT_FEATURES,
 ];
