@@ -1,5 +1,6 @@
 /** What a recorded log and store must show. Another kind in a union does not compile here. */
 
+import { assert } from "#base/assert";
 import type {
   AttemptEvent,
   InvocationStatus,
@@ -225,6 +226,7 @@ function requirements(): string[] {
     ...every("rule", RULES),
     ...[...METADATA_FIELDS, "landmark", "earlierRaces", "side"].map((name) => `field ${name}`),
     ...OF_TENANTS,
+    ...["journal bytes of started", "journal bytes of completed"],
     ...["field startsWaiting", "refusal invalid-call"],
     ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
@@ -286,7 +288,21 @@ function seeMessage(message: OutboxMessage, see: See): void {
 
 async function seeTables(partition: TestPartition, see: See): Promise<void> {
   const tables = await partition.tables();
-  for await (const [, status] of tables.invocations()) {
+  const journalBytes = new Map<string, number>();
+  for await (const [id, , { body }] of tables.journal()) {
+    journalBytes.set(id, (journalBytes.get(id) ?? 0) + body.length);
+  }
+  for await (const [id, status] of tables.invocations()) {
+    const isCompleted = status.kind === "completed";
+    const bytes = isCompleted
+      ? status.journalBytes
+      : "journal" in status
+        ? status.journal.bytes
+        : undefined;
+    if (bytes !== undefined) {
+      assert(bytes === journalBytes.get(id), "a status has the bytes of its journal");
+      see("journal bytes of", isCompleted ? "completed" : "started");
+    }
     see("status", status.kind);
     see("invoked by", status.metadata.invokedBy.kind);
     const { invokedBy } = status.metadata;
