@@ -63,11 +63,19 @@ export function replayCommand(): Command {
     run.report(report, () => describeReplay(run, report));
     const hasPassed = reportReplayOutcome(run, report);
     const { unknown_invocations: unknown } = report;
-    if (unknown === undefined) return hasPassed ? 0 : 1;
-    throw notFound(
-      `These calls were not found, and so not checked: ${unknown.join(", ")}`,
-      'See the ids with "stet invocations list --all"',
+    if (unknown !== undefined) {
+      throw notFound(
+        `These calls were not found, and so not checked: ${unknown.join(", ")}`,
+        'See the ids with "stet invocations list --all"',
+      );
+    }
+    const unchecked = report.has_more ? 0 : new Set(ids).size - report.calls - report.skipped;
+    if (unchecked <= 0) return hasPassed ? 0 : 1;
+    run.note(
+      `NOT checked: ${unchecked} of the named calls. A call is left out if it has ended and its ` +
+        "journal is gone, or if --service does not name its service",
     );
+    return 1;
   });
 }
 

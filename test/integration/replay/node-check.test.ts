@@ -166,6 +166,13 @@ test("a registered deployment is tried with the calls of the others", async () =
   expect([newer.json, same.json]).toMatchObject([{ failures: 3 }, { calls: 0 }]);
 });
 
+test("a named call is checked against the deployment that it is on", async () => {
+  const rows = await rowsOf(server)<{ id: string }>("SELECT id FROM sys_invocation LIMIT 1");
+  const body = { deployment: firstDeployment, invocations: rows.map(({ id }) => id) };
+
+  expect((await ask("POST /stet/replay", body)).json).toMatchObject({ calls: 1, failures: 0 });
+});
+
 test("a check can be limited to the calls of one deployment", async () => {
   const code = await serve(orders("charge"));
   const { json } = await ask("POST /deployments", code);

@@ -111,6 +111,7 @@ function targetOf(
     lambda,
     googleAuth,
     additionalHeaders,
-    exceptDeployment: id,
+    // A call that the client names is checked even if it is on this deployment already.
+    exceptDeployment: body.invocations === undefined ? id : undefined,
   };
 }

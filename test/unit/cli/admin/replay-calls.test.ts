@@ -109,7 +109,7 @@ test("a replay fails with the ids that the node has not found", async () => {
 test.each([
   ["--service Cart Idle", 0, "0 of 0"],
   ["--service Cart Crat", 4, "no service Crat"],
-  ["--invocation inv_1", 0, "0 of 0"],
+  ["--invocation inv_1", 1, "NOT checked: 1 of the named calls"],
   ["--invocation inv_1 nonsense", 4, "not checked: nonsense"],
 ])("a local replay with %s exits with %d", async (words, code, text) => {
   const manifest = { services: [{ name: "Cart", handlers: [] }] } as never;
