@@ -8,7 +8,7 @@ export { flattenFuture } from "./flatten-future.ts";
 export type { RestateStatus } from "./invocation-state.ts";
 export { displayStateOf, restateStatusOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";
-export { findStaleState, type StaleStateValue } from "./stale-state.ts";
+export { findStaleState, KnownState, type StaleStateValue } from "./stale-state.ts";
 export { type StepKind, traitsOfStepKind } from "./step-kinds.ts";
 export { type Step, StepReader, toTargetView } from "./step-reader.ts";
 export { criticalPath, stepGroupKeyOf, stepNamePatternOf, type TimeSpan } from "./step-times.ts";

@@ -2,6 +2,7 @@
  * Finds the state keys whose current value differs from the value that a handler's recorded steps
  * read or wrote.
  */
+import { copyBytes } from "#base/copy-bytes";
 import { decodeJson } from "#base/json-bytes";
 import { compareBytes, type InvocationId, type JournalEntry } from "#core/model/index";
 import { traitsOfStepKind } from "./step-kinds.ts";
@@ -30,37 +31,74 @@ export function findStaleState(
   lastIndex: number,
   readState: () => ReadonlyMap<string, Uint8Array>,
 ): readonly StaleStateValue[] {
-  const reader = new StepReader(id);
+  const known = new KnownState(id, lastIndex);
   // Decode the whole journal: a state read up to `lastIndex` may have its result in a later entry.
-  const steps = new Set(entries.flatMap((entry) => reader.add(entry) ?? []));
-  const { values, isWhole } = knownFrom([...steps].filter(({ index }) => index <= lastIndex));
-  if (values.size === 0 && !isWhole) return [];
-  const state = readState();
-  return [...new Set([...values.keys(), ...(isWhole ? state.keys() : [])])]
-    .map((name) => ({ name, seen: values.get(name), now: state.get(name) }))
-    .filter(({ seen, now }) => {
-      if (seen === undefined || now === undefined) return seen !== now;
-      return seen !== "listed" && compareBytes(seen, now) !== 0;
-    });
+  known.add(entries);
+  return known.findStale(readState);
 }
 
 /**
- * Reconstructs an object's state as the handler knows it from these steps. The returned `isWhole`
- * is true if the steps listed or cleared all keys, so that the handler assumes there are no others.
+ * Reconstructs an object's state as a handler knows it from its journal. It takes the journal in
+ * pieces, and keeps only the last value of each key.
  */
-function knownFrom(steps: readonly Step[]) {
-  let values = new Map<string, StaleStateValue["seen"]>();
-  let isWhole = false;
-  for (const { kind, name, input, result, endMs } of steps) {
-    const { state } = traitsOfStepKind(kind);
-    if (kind === "clear-all-state") [values, isWhole] = [new Map(), true];
-    else if (state === "writes") values.set(name, input);
-    else if (state === "reads" && endMs !== undefined) values.set(name, result);
-    else if (kind === "get-state-keys" && result !== undefined) {
-      const listed = decodeJson<string[]>(result);
-      values = new Map(listed.map((key) => [key, values.get(key) ?? "listed"]));
-      isWhole = true;
+export class KnownState {
+  readonly #reader: StepReader;
+  readonly #lastIndex: number;
+  /** The steps that are not applied yet, since the first of them still waits for its result. */
+  readonly #pending = new Set<Step>();
+  #values = new Map<string, StaleStateValue["seen"]>();
+  /** True if the steps listed or cleared all keys, so the handler assumes there are no others. */
+  #isWhole = false;
+
+  /** @param lastIndex steps after this entry do not count */
+  constructor(id: InvocationId, lastIndex = Number.POSITIVE_INFINITY) {
+    this.#reader = new StepReader(id);
+    this.#lastIndex = lastIndex;
+  }
+
+  add(entries: readonly JournalEntry[]): void {
+    for (const entry of entries) {
+      const step = this.#reader.add(entry);
+      if (step === undefined || step.index > this.#lastIndex) continue;
+      const { state } = traitsOfStepKind(step.kind);
+      if (state !== undefined || step.kind === "get-state-keys") this.#pending.add(step);
+    }
+    for (const step of this.#pending) {
+      if (step.endMs === undefined) break;
+      this.#apply(step);
     }
   }
-  return { values, isWhole };
+
+  /**
+   * Compares the known state with the present one. Call it after the last piece.
+   * @param readState called only if the steps use the state
+   */
+  findStale(readState: () => ReadonlyMap<string, Uint8Array>): readonly StaleStateValue[] {
+    for (const step of this.#pending) this.#apply(step);
+    const values = this.#values;
+    if (values.size === 0 && !this.#isWhole) return [];
+    const state = readState();
+    return [...new Set([...values.keys(), ...(this.#isWhole ? state.keys() : [])])]
+      .map((name) => ({ name, seen: values.get(name), now: state.get(name) }))
+      .filter(({ seen, now }) => {
+        if (seen === undefined || now === undefined) return seen !== now;
+        return seen !== "listed" && compareBytes(seen, now) !== 0;
+      });
+  }
+
+  #apply(step: Step): void {
+    this.#pending.delete(step);
+    const { kind, name, input, result, endMs } = step;
+    const { state } = traitsOfStepKind(kind);
+    // A view would keep its whole piece of the journal in memory.
+    const copy = (value: Uint8Array | undefined) => value && copyBytes(value, 0, value.length);
+    if (kind === "clear-all-state") [this.#values, this.#isWhole] = [new Map(), true];
+    else if (state === "writes") this.#values.set(name, copy(input));
+    else if (state === "reads" && endMs !== undefined) this.#values.set(name, copy(result));
+    else if (kind === "get-state-keys" && result !== undefined) {
+      const listed = decodeJson<string[]>(result);
+      this.#values = new Map(listed.map((key) => [key, this.#values.get(key) ?? "listed"]));
+      this.#isWhole = true;
+    }
+  }
 }

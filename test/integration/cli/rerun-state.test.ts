@@ -28,6 +28,9 @@ const services = NAMES.map((name) =>
       },
       withdraw: async (context: restate.ObjectContext, amount: number) => {
         const balance = (await context.get<number>("balance")) ?? 0;
+        // These steps make the journal long, so that it is read in pieces.
+        const notes = context.key.startsWith("long") ? 3 : 0;
+        for (let i = 0; i < notes; i++) await context.run("note", () => "x".repeat(600_000));
         if (await context.run("pay", () => false)) context.set("balance", balance - amount);
       },
       get: (context: restate.ObjectContext) => context.get<number>("balance"),
@@ -101,19 +104,24 @@ describe.for(NAMES)("with %s state, a rerun that keeps a read", (name) => {
   if (name === "Lazy") return;
 
   test.for([
-    { to: 100, balance: 100, ending: /\[409\].*state changed.*balance/ },
-    { to: 20, balance: 10, ending: /"completion_result": "success"/ },
-  ])("behind a call that sets $to leaves $balance", async ({ to, balance, ending }) => {
-    const rerun = await withdrawal(`queued${to}`);
-    gate = Promise.withResolvers();
-    await call(`queued${to}/setLater ${to} --send`);
-    const { id } = await json(rerun);
+    { key: "queued100", to: 100, balance: 100, ending: /\[409\].*state changed.*balance/ },
+    { key: "queued20", to: 20, balance: 10, ending: /"completion_result": "success"/ },
+    { key: "long100", to: 100, balance: 100, ending: /\[409\].*state changed.*balance/ },
+    { key: "long20", to: 20, balance: 10, ending: /"completion_result": "success"/ },
+  ])(
+    "behind a call that sets $key to $to leaves $balance",
+    async ({ key, to, balance, ending }) => {
+      const rerun = await withdrawal(key);
+      gate = Promise.withResolvers();
+      await call(`${key}/setLater ${to} --send`);
+      const { id } = await json(rerun);
 
-    gate.resolve();
+      gate.resolve();
 
-    expect(await balanceOf(`queued${to}`)).toBe(balance);
-    await eventually(async () => {
-      expect((await stet(`invocations describe ${id} --json`)).printed).toMatch(ending);
-    });
-  });
+      expect(await balanceOf(key)).toBe(balance);
+      await eventually(async () => {
+        expect((await stet(`invocations describe ${id} --json`)).printed).toMatch(ending);
+      });
+    },
+  );
 });

@@ -1,10 +1,9 @@
 import { hasCode, ServerError } from "#core/errors/index";
-import { findStaleState } from "#core/journal/index";
+import { KnownState } from "#core/journal/index";
 import {
   type EncryptionContext,
   encryptionScopeOf,
   type InvocationId,
-  type InvocationTarget,
   isEventService,
   serviceInstanceKeyOf,
   shortenText,
@@ -16,11 +15,18 @@ import {
   type PartitionState,
 } from "#core/state-machine/index";
 import type { AttemptInput, HandoverToken, LongJournal } from "#runtime/invoker/index";
+import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
 
 export const UNSCOPED_CONTENT_OWNER: EncryptionContext = { scope: undefined };
 
 const MESSAGE_LENGTH_MAX = 1_000;
+
+/** The input of an attempt, as the store has it. */
+export interface StoredAttemptInput extends AttemptInput {
+  /** True for a rerun that must pass `findRerunProblem` before it starts. */
+  readonly checksState: boolean;
+}
 
 /** Reads journals that are too long to hold in memory. */
 export interface JournalSource {
@@ -42,7 +48,7 @@ export function readAttemptInput(
   state: PartitionState,
   id: InvocationId,
   source: JournalSource,
-): AttemptInput | ServerError {
+): StoredAttemptInput | ServerError {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") {
     // The invocation ended after it was handed to the invoker. The invoker will soon be told to
@@ -52,13 +58,10 @@ export function readAttemptInput(
     });
   }
   const { metadata, pin, journal } = status;
-  if (metadata.checkedCommands === journal.commandCount) {
-    const problem = findRerunProblem(state, id, metadata.target);
-    if (problem !== undefined) return problem;
-  }
   const info = source.longInfo(id);
   const parts = metadata.flow?.group?.parts;
   return {
+    checksState: metadata.checkedCommands === journal.commandCount,
     target: metadata.target,
     limitKey: metadata.limitKey,
     idempotencyKey: metadata.idempotencyKey,
@@ -97,7 +100,7 @@ export function readDecryptedAttemptInput(
   id: InvocationId,
   source: JournalSource,
   encryption: Encryption,
-): AttemptInput | ServerError {
+): StoredAttemptInput | ServerError {
   const input = readAttemptInput(encryption.decrypt(stored), id, source);
   if (input instanceof Error) return input;
   const problem =
@@ -141,14 +144,16 @@ export function findEventDecryptionError(
  * state that a queued call or an operator has changed since. The rerun holds the key's lock by now,
  * so the check stays valid.
  */
-function findRerunProblem(
-  state: PartitionState,
+export async function findRerunProblem(
+  store: Pick<PartitionStore, "read">,
   id: InvocationId,
-  target: InvocationTarget,
-): ServerError | undefined {
-  const { entries } = state.journals.view(id);
-  const readState = () => state.objects.stateValues(serviceInstanceKeyOf(target));
-  const stale = findStaleState({ id, entries }, entries.length, readState);
+  { target, entries, long }: AttemptInput,
+): Promise<ServerError | undefined> {
+  const known = new KnownState(id);
+  for await (const piece of long?.pieces() ?? [entries]) known.add(piece);
+  const stale = await store.read((state) =>
+    known.findStale(() => state.objects.stateValues(serviceInstanceKeyOf(target))),
+  );
   if (stale.length === 0) return undefined;
   // List only the state keys, not their values, because this message is stored unencrypted.
   const names = stale.map(({ name }) => JSON.stringify(name)).join(", ");

@@ -15,9 +15,11 @@ import type {
 } from "#runtime/invoker/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import {
+  findRerunProblem,
   type JournalSource,
   readAttemptInput,
   readDecryptedAttemptInput,
+  type StoredAttemptInput,
 } from "./attempt-input.ts";
 import type { LeaderTaskContext } from "./leader-task.ts";
 import { selectEagerState } from "./select-state.ts";
@@ -89,10 +91,20 @@ export class AttemptReader implements JournalSource {
    * encryption key. No attempt can ever start then, so it also fails the invocation, and its
    * callers get the error.
    */
-  #require(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
-    if (!(read instanceof Error)) return read;
-    this.#endWith(id, read).catch((error: unknown) => this.#context.onError(error));
-    throw read;
+  #require(
+    id: InvocationId,
+    read: StoredAttemptInput | ServerError,
+  ): AttemptInput | Promise<AttemptInput> {
+    if (read instanceof Error) return this.#refuse(id, read);
+    if (!read.checksState) return read;
+    return findRerunProblem(this.#store, id, read).then((problem) =>
+      problem === undefined ? read : this.#refuse(id, problem),
+    );
+  }
+
+  #refuse(id: InvocationId, problem: ServerError): never {
+    this.#endWith(id, problem).catch((error: unknown) => this.#context.onError(error));
+    throw problem;
   }
 
   async #endWith(id: InvocationId, { status: code, message }: ServerError): Promise<void> {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findStaleState } from "#core/journal/index";
+import { findStaleState, KnownState } from "#core/journal/index";
 import {
   COMMAND_TYPES,
   encodeCompletion,
@@ -60,6 +60,7 @@ test.each<Case>([
   ["a list of the same keys", [list("a")], { a: "9" }, []],
   ["a list of other keys", [list("a", "b")], { b: "1", c: "1" }, ["a", "c"]],
   ["a list behind a read", [read("a", "1"), list("a")], { a: "2" }, ["a"]],
+  ["a write before the result of a list", [LAZY_LIST, write("b", "1")], { a: "1", b: "1" }, []],
   ["a lazy list whose result comes later", [LAZY_LIST], { a: "1", b: "1" }, ["b"]],
 ])("%s", (_name, kept, now, stale) => {
   const entries = [...kept, read("later", "1"), LISTED_A];
@@ -68,4 +69,7 @@ test.each<Case>([
   const found = findStaleState({ id: local("old"), entries }, kept.length - 1, () => state);
 
   expect(found.map(({ name }) => name)).toEqual(stale);
+  const inPieces = new KnownState(local("old"), kept.length - 1);
+  for (const each of entries) inPieces.add([each]);
+  expect(inPieces.findStale(() => state)).toEqual(found);
 });
