@@ -20,6 +20,11 @@ export interface ScheduleReply {
   readonly name: string;
   readonly state: "active" | "paused" | "stopped" | "finished";
   readonly sentence: string;
+  /**
+   * The sentence without the next due time, or null if nothing else is to be said. Nodes of 0.4.0
+   * leave it out.
+   */
+  readonly activity?: string | null;
   /** Says why `next` is null, and is null otherwise. Nodes of 0.4.0 leave it out. */
   readonly idle_reason?: string | null;
   readonly when: string;

@@ -55,6 +55,14 @@ export function describeSchedule(status: ScheduleStatus): string {
 }
 
 /**
+ * Describes a schedule without its next due time. Returns undefined if it only waits for that time.
+ */
+export function describeActivity(status: ScheduleStatus): string | undefined {
+  const sentence = describeSchedule({ ...status, next: undefined });
+  return sentence === OVER && status.next !== undefined ? undefined : sentence;
+}
+
+/**
  * Says why a schedule has no next call, without the text of the last error. Returns undefined if it
  * is not paused and has a next due time.
  */

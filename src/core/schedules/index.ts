@@ -1,6 +1,7 @@
 /** Computes when schedules are due, with pure functions over definitions and times. */
 export { findCronProblem } from "./cron-expression.ts";
 export {
+  describeActivity,
   describeIdleReason,
   describeSchedule,
   describeTiming,

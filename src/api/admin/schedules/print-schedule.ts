@@ -16,6 +16,7 @@ import {
   type ScheduleStatus,
 } from "#core/model/index";
 import {
+  describeActivity,
   describeIdleReason,
   describeSchedule,
   describeTiming,
@@ -93,6 +94,7 @@ export function toScheduleReply(status: ScheduleStatus): ScheduleReply {
     name: definition.name,
     state: scheduleStateOf(status),
     sentence: describeSchedule(status),
+    activity: describeActivity(status) ?? null,
     idle_reason: describeIdleReason(status) ?? null,
     when: describeTiming(definition),
     next: next === undefined || pause !== undefined ? null : formatRfc3339(next.dueMs),

@@ -14,15 +14,16 @@ export function renderScheduleTable(
 ): string {
   return renderTable(
     ["NAME", "CALLS", "WHEN", "NEXT", "LAST", "STATE"],
-    schedules.map(({ name, definition, when, next, results: [last], sentence, state }) => [
-      name,
-      appendScopeToName(definition.call, definition.scope),
-      when,
-      times.at(next ?? undefined),
-      last && `${last.outcome} ${times.at(last.at)}`,
-      // Drop the next run time from the status sentence, since the table has a column for it.
-      sentence.replace(/(^|, )next at \S+$/, "") || state,
-    ]),
+    schedules.map(
+      ({ name, definition, when, next, results: [last], sentence, activity = sentence, state }) => [
+        name,
+        appendScopeToName(definition.call, definition.scope),
+        when,
+        times.at(next ?? undefined),
+        last && `${last.outcome} ${times.at(last.at)}`,
+        activity ?? state,
+      ],
+    ),
   );
 }
 

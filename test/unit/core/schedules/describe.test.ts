@@ -1,7 +1,7 @@
 // What is said of a schedule in a sentence.
 import { expect, test } from "vitest";
 import type { ScheduleStatus } from "#core/model/index";
-import { describeIdleReason, describeSchedule } from "#core/schedules/index";
+import { describeActivity, describeIdleReason, describeSchedule } from "#core/schedules/index";
 import { schedule } from "#fixtures/partition-commands";
 
 const REST = {
@@ -43,4 +43,12 @@ test.each([
   [{ pause: { atMs: 0, reason: "operator" } }, "paused since 1970-01-01T00:00:00Z"],
 ])("the reason why no call is due: %o", (change, reason) => {
   expect(describeIdleReason({ ...REST, ...change } as unknown as ScheduleStatus)).toBe(reason);
+});
+
+test.each([
+  [{}, undefined],
+  [failed, "2 failures in a row: [500] no"],
+  [{ next: undefined }, "over: nothing is due any more"],
+])("the sentence without the next due time: %o", (change, activity) => {
+  expect(describeActivity({ ...REST, ...change } as unknown as ScheduleStatus)).toBe(activity);
 });
