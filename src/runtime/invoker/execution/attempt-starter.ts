@@ -22,7 +22,7 @@ import { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
-import { NO_OWNER, type ReplayOwner } from "./replay-memory.ts";
+import { NO_OWNER } from "./replay-memory.ts";
 import type { LongReplay } from "./request-writer.ts";
 import type { BudgetShare } from "./shared-budget.ts";
 
@@ -104,7 +104,8 @@ export class AttemptStarter {
     const { schema, refreshSchema } = this.#options;
     const { replays } = this.#parts.environment;
     if (input.long !== undefined || replays.isContended) {
-      replays.reserve(active, this.#deploymentOf(active, input), input.long);
+      const planned = this.#choose(active, input, undefined);
+      replays.reserve(active, planned.ok ? planned.plan.deployment.id : NO_OWNER, input.long);
       if (active.memory?.granted !== undefined) {
         this.#whenGranted(active, active.memory);
         return;
@@ -115,23 +116,18 @@ export class AttemptStarter {
     else this.#plan(active, input);
   }
 
-  /** Returns the deployment that `#plan` would choose now, without counting the attempt. */
-  #deploymentOf(active: ActiveInvocation, input: AttemptInput): ReplayOwner {
-    if (input.pinnedDeploymentId !== undefined) return input.pinnedDeploymentId;
-    const { service, handler } = input.target;
+  /** @param trials counts the attempt for a gradual release, if given */
+  #choose(active: ActiveInvocation, input: AttemptInput, trials: InvokerOptions["trials"]) {
+    const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
     const schema = this.#options.schema();
-    const split = schema.splitOf?.(service, handler);
-    if (split !== undefined) return assignReleaseSide(active, input, split, undefined).deploymentId;
-    return schema.resolveHandler(service, handler)?.deploymentId ?? NO_OWNER;
+    const split = schema.splitOf?.(input.target.service, input.target.handler);
+    const joined = split && assignReleaseSide(active, input, split, trials);
+    return planAttempt(input, schema, versionMax, joined);
   }
 
   #plan(active: ActiveInvocation, input: AttemptInput): void {
-    const versionMax = this.#options.protocolVersionMax ?? PROTOCOL_VERSION_MAX;
-    const schema = this.#options.schema();
-    active.schemaVersion = schema.version;
-    const split = schema.splitOf?.(input.target.service, input.target.handler);
-    const joined = split && assignReleaseSide(active, input, split, this.#options.trials);
-    const planned = planAttempt(input, schema, versionMax, joined);
+    active.schemaVersion = this.#options.schema().version;
+    const planned = this.#choose(active, input, this.#options.trials);
     active.trace = this.#options.tracer?.beginAttempt({
       invocationId: active.invocationId,
       input,

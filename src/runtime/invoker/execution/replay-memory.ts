@@ -3,6 +3,7 @@ import type { DeploymentId } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
+import { knownDeploymentOf } from "../queues/deployment-work.ts";
 import { type BudgetShare, SharedBudget } from "./shared-budget.ts";
 
 /** The bytes that a read from the disk counts as, until its real size is known. */
@@ -41,7 +42,10 @@ export class ReplayMemory {
   readonly #holders = new Set<UnsentBytesHolder>();
   #recount: ScheduledCall | undefined;
 
-  /** @param memoryBytesMax the invoker's memory limit, of which this uses up to half */
+  /**
+   * @param memoryBytesMax the invoker's memory limit, of which short journals get an eighth and long
+   *   ones a quarter
+   */
   constructor(memoryBytesMax: number, options: Pick<InvokerOptions, "schema" | "scheduler">) {
     this.#options = options;
     this.#shortBytesMax = memoryBytesMax / 8;
@@ -128,14 +132,8 @@ export class ReplayMemory {
     return this.#long.request(id, Math.min(bytes, DEPLOYMENT_BYTES_MAX), DEPLOYMENT_BYTES_MAX);
   }
 
-  /**
-   * Returns the deployment of an attempt, if that is known before its input is read. In a gradual
-   * release it is not, and a guess would let one side wait for the other.
-   */
-  #knownOwnerOf({ pinnedId, target: { service, handler } }: ActiveInvocation): string {
-    if (pinnedId !== undefined) return pinnedId;
-    const schema = this.#options.schema();
-    if (schema.splitOf?.(service, handler) !== undefined) return NO_OWNER;
-    return schema.resolveHandler(service, handler)?.deploymentId ?? NO_OWNER;
+  /** In a gradual release there is no owner, since a guess would let one side wait for the other. */
+  #knownOwnerOf(active: ActiveInvocation): ReplayOwner {
+    return knownDeploymentOf(this.#options.schema(), active) ?? NO_OWNER;
   }
 }

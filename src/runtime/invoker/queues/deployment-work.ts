@@ -1,4 +1,5 @@
 /** Counts the invocations that each deployment runs, or that wait for it. */
+
 import { sleep } from "#async/sleep";
 import type { DeploymentId, InvocationTarget } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -6,7 +7,7 @@ import { lastReleaseChange } from "#runtime/schema/release";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import type { ParkedInvocations } from "../retries/parked-invocations.ts";
-import type { StoredQueues } from "./stored-queues.ts";
+import type { InvocationDestination, StoredQueues } from "./stored-queues.ts";
 
 /** In the state `awaiting`, the request is open but the handler has reported that it waits. */
 export const WORK_STATES = ["ready", "running", "awaiting", "backing-off"] as const;
@@ -104,6 +105,18 @@ function partsOf(
  */
 export function latestDeploymentOf(schema: SchemaView, service: string, handler: string) {
   return (schema.forAcceptedCalls ?? schema).resolveHandler(service, handler)?.deploymentId;
+}
+
+/**
+ * Returns the deployment of an invocation's next attempt, if that is known before its input is read.
+ * In a gradual release it is known only for a pinned invocation.
+ */
+export function knownDeploymentOf(
+  schema: SchemaView,
+  { pinnedId, target: { service, handler } }: InvocationDestination,
+): DeploymentId | undefined {
+  if (pinnedId !== undefined || schema.splitOf?.(service, handler) !== undefined) return pinnedId;
+  return latestDeploymentOf(schema, service, handler);
 }
 
 function countsIn<Key>(all: Map<Key, WorkCounts>, key: Key): WorkCounts {

@@ -5,7 +5,7 @@ import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import { FREE_SLOTS_BACKOFF_MS_MIN } from "../limits/invocation-limits.ts";
 import type { TrackedInvocation } from "../node-invoker.ts";
-import { latestDeploymentOf } from "../queues/deployment-work.ts";
+import { knownDeploymentOf } from "../queues/deployment-work.ts";
 import { IntrusiveQueue } from "../queues/intrusive-queue.ts";
 import type { SlotWaiter } from "../queues/slot-quota.ts";
 import type { InvocationDestination } from "../queues/stored-queues.ts";
@@ -147,13 +147,12 @@ export class DeploymentOutages {
    * Counts the invocations that are parked (stored as compact rows during an outage) for the
    * service and deployment to which this invocation would go.
    */
-  parkedFor({ target: { service, handler }, pinnedId }: InvocationDestination): number {
+  parkedFor(destination: InvocationDestination): number {
     if (this.parked.size === 0) return 0;
-    const schema = this.#parts.options.schema();
     // During a gradual release, an unpinned invocation may go to the other deployment, which is
     // healthy. So it gets an attempt, and `RetryQuota` bounds those that fail.
-    if (pinnedId === undefined && schema.splitOf?.(service, handler) !== undefined) return 0;
-    return this.parked.countOf(pinnedId ?? latestDeploymentOf(schema, service, handler), service);
+    const id = knownDeploymentOf(this.#parts.options.schema(), destination);
+    return id === undefined ? 0 : this.parked.countOf(id, destination.target.service);
   }
 
   /** Makes a parked invocation active again. Returns undefined if it is not parked. */
