@@ -4,7 +4,6 @@ import {
   constants,
   fdatasync,
   fsync,
-  fsyncSync,
   mkdirSync,
   open,
   openSync,
@@ -20,6 +19,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { operatingSystem } from "#async/operating-system";
+import { syncDirectory } from "#async/sync-directory";
 
 /** Called once: with the error on failure, or without one on success. */
 export type DiskCallback = (error?: NodeJS.ErrnoException | null) => void;
@@ -233,18 +233,8 @@ function partsAfter(parts: readonly Uint8Array[], written: number): readonly Uin
 /** Opens a directory as a `LogDisk`, and creates it if it is missing. */
 export function createLogDisk(directory: string): LogDisk {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  syncDirectoryNow(directory);
+  syncDirectory(directory);
   return new DirectoryLogDisk(directory);
-}
-
-/** Makes a directory's entries durable, at start-up. */
-function syncDirectoryNow(directory: string): void {
-  const descriptor = openSync(directory, "r");
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
 }
 
 /**

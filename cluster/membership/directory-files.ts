@@ -10,8 +10,12 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
+import { syncDirectory } from "#async/sync-directory";
 
 import { lockDirectory } from "./directory-lock.ts";
+
+/** A user may be allowed to create entries in a directory, but not to open and sync it. */
+const UNREADABLE = ["EACCES"];
 
 /**
  * Accesses the small files at the top of a locked data directory. Simulations supply their own
@@ -57,25 +61,8 @@ function createDurably(path: string): void {
   // Sync even if the directory existed: an interrupted start may have created it without syncing
   // its entry.
   for (let entry = path; ; entry = dirname(entry)) {
-    syncDirectory(dirname(entry));
+    syncDirectory(dirname(entry), UNREADABLE);
     if (first === undefined || entry === resolve(first) || entry === dirname(entry)) return;
-  }
-}
-
-function syncDirectory(path: string): void {
-  let descriptor: number;
-  try {
-    descriptor = openSync(path, "r");
-  } catch (error) {
-    // Skip the sync if the directory is not readable: this user may still be allowed to create
-    // entries in it.
-    if ((error as NodeJS.ErrnoException).code === "EACCES") return;
-    throw error;
-  }
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
   }
 }
 
@@ -114,5 +101,5 @@ function writeDurably(directory: string, name: string, text: string): void {
     closeSync(descriptor);
   }
   renameSync(draft, path);
-  syncDirectory(directory);
+  syncDirectory(directory, UNREADABLE);
 }

@@ -1,15 +1,9 @@
 /** The file in which `stet change-feed follow` keeps its cursor between runs. */
-import {
-  closeSync,
-  fstatSync,
-  fsyncSync,
-  openSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+
+import { fstatSync, fsyncSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import process from "node:process";
+import { syncDirectory } from "#async/sync-directory";
 import { decodeText } from "#base/decode-text";
 import { connectionFailureReason, OperatorError, usageError } from "../operator/operator-error.ts";
 import { type InputLimit, readFileOrStdin } from "../read-input.ts";
@@ -63,23 +57,10 @@ export async function saveCursorFile(path: string, cursor: string): Promise<void
   try {
     writeFileSync(`${path}.new`, `${cursor}\n`, { flush: true });
     renameSync(`${path}.new`, path);
-    syncFolder(dirname(path));
+    // The user may lack permission to open the folder, and some file systems cannot sync folders.
+    syncDirectory(dirname(path), ["EACCES", "EINVAL", "ENOTSUP", "EPERM"]);
   } catch (error) {
     throw usageError(`Cannot write ${path}: ${connectionFailureReason(error)}`);
-  }
-}
-
-function syncFolder(path: string): void {
-  let folder: number | undefined;
-  try {
-    folder = openSync(path, "r");
-    fsyncSync(folder);
-  } catch (error) {
-    // Ignore these errors: the user may lack permission to open the folder, and some file systems
-    // cannot sync folders.
-    if (!/^(EACCES|EINVAL|ENOTSUP|EPERM)$/.test(codeOf(error))) throw error;
-  } finally {
-    if (folder !== undefined) closeSync(folder);
   }
 }
 

@@ -1,15 +1,7 @@
 import type { X509Certificate } from "node:crypto";
-import {
-  chmodSync,
-  closeSync,
-  fsyncSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { syncDirectory } from "#async/sync-directory";
 import { findAuthorityKey, parseAuthorities } from "./authorities.ts";
 
 /** Files of a node's access folder. */
@@ -69,12 +61,7 @@ export class AccessFolder {
     chmodSync(draft, mode);
     renameSync(draft, path);
     // Sync the folder too: other nodes rely on this write, even after a power failure.
-    const folder = openSync(this.path, "r");
-    try {
-      fsyncSync(folder);
-    } finally {
-      closeSync(folder);
-    }
+    syncDirectory(this.path);
   }
 }
 
