@@ -1,4 +1,4 @@
-// The partitions of the story hold nothing of the cluster's own documents. So these are kept here as
+// The story's partition holds none of the cluster's own documents. So these are kept here as
 // format 6 stores them, with the fields that it adds. Never change them: clusters have these bytes.
 import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";

@@ -43,8 +43,8 @@ export class ReplayMemory {
   #recount: ScheduledCall | undefined;
 
   /**
-   * @param memoryBytesMax the invoker's memory limit, of which short journals get an eighth and long
-   *   ones a quarter
+   * @param memoryBytesMax the invoker's memory limit, of which short journals get an eighth and
+   *   long ones a quarter
    */
   constructor(memoryBytesMax: number, options: Pick<InvokerOptions, "schema" | "scheduler">) {
     this.#options = options;
@@ -132,7 +132,7 @@ export class ReplayMemory {
     return this.#long.request(id, Math.min(bytes, DEPLOYMENT_BYTES_MAX), DEPLOYMENT_BYTES_MAX);
   }
 
-  /** In a gradual release there is no owner, since a guess would let one side wait for the other. */
+  /** A gradual release has no owner, since a guess would let one side wait for the other. */
   #knownOwnerOf(active: ActiveInvocation): ReplayOwner {
     return knownDeploymentOf(this.#options.schema(), active) ?? NO_OWNER;
   }

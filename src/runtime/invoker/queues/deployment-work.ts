@@ -108,8 +108,8 @@ export function latestDeploymentOf(schema: SchemaView, service: string, handler:
 }
 
 /**
- * Returns the deployment of an invocation's next attempt, if that is known before its input is read.
- * In a gradual release it is known only for a pinned invocation.
+ * Returns the deployment of an invocation's next attempt, if that is known before its input is
+ * read. In a gradual release it is known only for a pinned invocation.
  */
 export function knownDeploymentOf(
   schema: SchemaView,

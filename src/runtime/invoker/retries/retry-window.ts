@@ -32,7 +32,7 @@ const LONG_MS = 60_000;
 export class RetryWindow {
   /**
    * The retries whose outcome has not been counted, in the order of their start. One that has its
-   * response head takes no space in the window, but stays until its first message shows the outcome.
+   * response head takes no space in the window, but stays until its outcome is known.
    */
   readonly #retries = new Set<ActiveInvocation>();
   readonly #sizeMin: number;

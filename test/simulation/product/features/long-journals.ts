@@ -5,7 +5,7 @@ import type { Feature } from "../feature.ts";
 /** With pieces this small, the calls of all other features are replayed in pieces too. */
 const PIECE_BYTES = 100;
 /** Long journals get a quarter of this, which is less than the diaries need together. */
-const MEMORY_BYTES = 64 * 1024;
+const MEMORY_BYTES = 32 * 1024;
 const DIARIES = ["first", "second", "third"];
 const PAGES = 12;
 const PAGE_BYTES = 1_000;
@@ -35,9 +35,9 @@ export const LONG_JOURNALS: Feature = {
 };
 
 /**
- * Records numbered pages, and often suspends in between. `SimAttempt` compares each replayed step with
- * the one that the handler takes, and the ledger compares each replay with the earlier ones. So a
- * piece that is lost, doubled or out of order fails the run.
+ * Records numbered pages, and often suspends in between. `SimAttempt` compares each replayed step
+ * with the one that the handler takes, and the ledger compares each replay with the earlier ones.
+ * So a piece that is lost, doubled or out of order fails the run.
  */
 async function write(attempt: SimAttempt, name: unknown): Promise<number> {
   for (let page = 0; page < PAGES; page++) {
