@@ -37,7 +37,7 @@ export async function play(
     stage.check(
       "it runs to its end",
       false,
-      error instanceof Error ? error.message : String(error),
+      error instanceof Error ? [error.message, error.cause ?? []].flat().join(": ") : String(error),
     );
   } finally {
     await stage.dispose();
