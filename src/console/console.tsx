@@ -11,7 +11,6 @@ import { SignIn } from "./frame/sign-in.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
 import { InvocationsPage } from "./pages/invocations/invocations-page.tsx";
 import { LimitsPage } from "./pages/limits/limits-page.tsx";
-import { LivePage } from "./pages/live/live-page.tsx";
 import { NowPage } from "./pages/now/now-page.tsx";
 import { ObjectsPage } from "./pages/objects/objects-page.tsx";
 import { SchedulesPage } from "./pages/schedules/schedules-page.tsx";
@@ -29,11 +28,12 @@ const PAGES: readonly Page[] = [
   { name: "limits", title: "Limits", view: LimitsPage },
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },
-  { name: "live", title: "Live", view: LivePage },
+  { name: "live", title: "Live", view: lazyLoadedPage("LivePage") },
   { name: "audit", title: "Audit", view: lazyLoadedPage("AuditPage") },
   { name: "subscriptions", title: "Subscriptions", view: lazyLoadedPage("SubscriptionsPage") },
   { name: "events", title: "Events", view: lazyLoadedPage("EventsPage") },
   { name: "streams", title: "Streams", view: lazyLoadedPage("StreamsPage") },
+  { name: "tenants", title: "Tenants", view: lazyLoadedPage("TenantsPage") },
   { name: "views", title: "Views", view: lazyLoadedPage("ViewsPage") },
 ];
 

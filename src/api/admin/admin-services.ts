@@ -33,6 +33,7 @@ import type { KafkaServices } from "./routes/kafka-clusters.ts";
 import type { LimitUsageServices } from "./routes/limit-usage.ts";
 import type { ReleaseServices } from "./routes/releases.ts";
 import type { RuleServices } from "./routes/rules.ts";
+import type { ScopeBudgetServices } from "./routes/scope-budgets.ts";
 import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { StreamViewServices } from "./routes/view-streams.ts";
@@ -137,6 +138,7 @@ export type AllAdminServices = AdminServices &
   ImportServices &
   KafkaServices &
   LimitUsageServices &
+  ScopeBudgetServices &
   ObjectListServices &
   ReleaseServices &
   RuleServices &

@@ -2,6 +2,7 @@
 import type { InvocationView, JournalView } from "#core/api-types/views";
 import { stepsFromColumns } from "../model/read-steps.ts";
 import type { Payload, Step } from "../model/step.ts";
+import { groupSteps } from "../model/step-groups.ts";
 import { request } from "./client.ts";
 import { getInvocation } from "./run.ts";
 
@@ -15,8 +16,8 @@ export interface InvocationPreview {
 }
 
 const STEPS_MAX = 8;
-/** Number of journal entries to read. A step and its result are one entry each. */
-const ENTRIES = 2 * STEPS_MAX + 1;
+/** Number of journal entries to read. A plain step has two, and a streamed one with a limit 13. */
+const ENTRIES = 5 * STEPS_MAX;
 const PREVIEW_BYTES = "4096";
 
 /**
@@ -34,13 +35,14 @@ export async function getInvocationPreview(
   };
   const [run, first] = await Promise.all([
     getInvocation(id, signal),
-    seesPayloads ? read(0, STEPS_MAX + 2) : undefined,
+    seesPayloads ? read(0, ENTRIES / 2) : undefined,
   ]);
   const from = first?.next ? Math.max(1, first.length - ENTRIES) : 0;
   const all = first === undefined ? [] : stepsFromColumns(first.steps);
   const last = from > 0 ? stepsFromColumns((await read(from, ENTRIES)).steps) : all.slice(1);
   const output = last.find(({ kind }) => kind === "output");
-  const steps = last.filter((step) => step !== output).slice(-STEPS_MAX);
+  const rows = groupSteps(last, run);
+  const steps = rows.filter((step) => step !== output).slice(-STEPS_MAX);
   return {
     run,
     input: all[0]?.result,

@@ -16,7 +16,7 @@ export interface Page {
 }
 
 /** Pages listed in the "More" menu. They appear in the bar only while they are open. */
-const RARE = new Set(["audit", "subscriptions", "events", "streams", "views"]);
+const RARE = new Set(["audit", "subscriptions", "events", "streams", "tenants", "views"]);
 
 /** The navigation bar. It is on top, not at the side, to leave the full width for data. */
 export function TopBar({ pages }: { readonly pages: readonly Page[] }) {

@@ -161,5 +161,9 @@ function find(
   const wanted = text.toLowerCase();
   const matching = named.filter(({ title }) => title.toLowerCase().includes(wanted));
   const anywhere = opens(`“${text}” in runs`, "search", linkTo(["invocations"], { show: text }));
-  return text === "" ? named.slice(-pages.length - 3) : [...exact, ...matching, anywhere];
+  // Any word may be a scope, so a tenant comes first only for `@acme` or `scope:acme`.
+  const [, mark, scope] = /^(@|scope:)?([\w.-]{1,36})$/.exec(text) ?? [];
+  const tenant = scope === undefined ? [] : [opens(scope, "tenant", linkTo(["tenants", scope]))];
+  if (text === "") return named.slice(-pages.length - 3);
+  return mark ? [...tenant, anywhere] : [...exact, ...matching, anywhere, ...tenant];
 }

@@ -1,6 +1,6 @@
 /** Reconstructs a run as it was at an earlier time. */
 import type { PastStateValue, StateHistory } from "#core/api-types/views";
-import type { Step } from "./step.ts";
+import type { Step, StepGroup } from "./step.ts";
 
 /**
  * Returns the sorted times of a run's events: the start and end of each step, and the extra times
@@ -32,8 +32,21 @@ export function adjacentEventTime(
 
 /** Returns the step as it was at `atMs`: without its result, if that arrived later. */
 export function stepAsOf(step: Step, atMs: number): Step {
-  if (step.endMs === undefined || step.endMs <= atMs) return step;
-  return { ...step, endMs: undefined, result: undefined, failure: undefined };
+  if (step.endMs === undefined ? step.group === undefined : step.endMs <= atMs) return step;
+  const group = step.group && groupAsOf(step.group, atMs);
+  return { ...step, endMs: undefined, result: undefined, failure: undefined, group };
+}
+
+/** Returns the group of a row that had not ended at `atMs`. */
+function groupAsOf({ lead, permits, stream, ...group }: StepGroup, atMs: number): StepGroup {
+  return {
+    ...group,
+    lead: lead && stepAsOf(lead, atMs),
+    permits: permits.map((each) => {
+      return { ...each, request: stepAsOf(each.request, atMs), used: undefined };
+    }),
+    ...(stream && { stream: { name: stream.name, isAbandoned: false } }),
+  };
 }
 
 /** A state entry as it was at an earlier time. */

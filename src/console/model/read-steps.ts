@@ -11,6 +11,7 @@ export function stepsFromColumns(columns: StepColumns): readonly Step[] {
   const failures = new Map(columns.failures.map((each) => [each.row, each]));
   const called = new Map(columns.called.map((each) => [each.row, each]));
   const until = new Map(columns.until.map((each) => [each.row, each.at]));
+  const builtIn = new Map(columns.built_in?.map((each) => [each.row, each]));
   /**
    * Estimates when the wait for a signal began: at the end of the previous step, or at the signal's
    * arrival if that was earlier.
@@ -27,6 +28,7 @@ export function stepsFromColumns(columns: StepColumns): readonly Step[] {
     const startMs = epochMs + (start_ms[row] ?? 0);
     const tookMs = took_ms[row];
     const wakeAt = until.get(row);
+    const offset = columns.result_offset?.[row];
     return {
       index,
       kind: word,
@@ -40,6 +42,8 @@ export function stepsFromColumns(columns: StepColumns): readonly Step[] {
       calledId: link?.id ?? undefined,
       called: link?.target ?? undefined,
       wakeAtMs: wakeAt === undefined ? undefined : Date.parse(wakeAt),
+      endIndex: typeof offset === "number" ? index + offset : undefined,
+      builtIn: builtIn.get(row),
     };
   });
 }

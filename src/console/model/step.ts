@@ -1,4 +1,5 @@
 /** The console's model of the steps of an invocation, independent of the API that supplied them. */
+import type { AmountsView, BuiltInStepView } from "#core/api-types/built-in-steps";
 import type { TargetView } from "#core/api-types/views";
 
 /** A value that user code wrote, possibly truncated. */
@@ -32,6 +33,47 @@ export interface Step {
   readonly called?: TargetView | undefined;
   /** The time at which the step's timer fires. */
   readonly wakeAtMs: number | undefined;
+  /** The journal index of the result. */
+  readonly endIndex?: number | undefined;
+  readonly builtIn?: BuiltInStepView | undefined;
+  /** Set for a row of `groupSteps`, whose `index` is that of its first part. */
+  readonly group?: StepGroup | undefined;
+}
+
+/** The steps of a journal that show as one row. */
+export interface StepGroup {
+  readonly parts: readonly Step[];
+  /** The part whose input and result the row shows. */
+  readonly lead?: Step | undefined;
+  readonly permits: readonly PermitUse[];
+  readonly stream?: {
+    /** The name as the handler wrote it. */
+    readonly name: string;
+    readonly messages?: number | undefined;
+    readonly isAbandoned: boolean;
+  };
+  readonly approval?: Approval;
+}
+
+export interface PermitUse {
+  readonly limit: string;
+  /** The call of `acquire`, which lasts as long as the wait for the permit. */
+  readonly request: Step;
+  readonly cost: AmountsView;
+  /** Undefined until the permit is released. */
+  readonly used: AmountsView | undefined;
+}
+
+/** The links for one awakeable or promise. A callback has no choices. */
+export interface Approval {
+  readonly awakeable: string | undefined;
+  readonly choices: readonly string[];
+  /** The position in `choices` of the one that gave the answer. */
+  readonly chosen: number | undefined;
+  readonly answer: Step | undefined;
+  readonly timer: Step | undefined;
+  /** NaN if a link was refused. */
+  readonly expiresAtMs: number;
 }
 
 /** Decodes bytes as UTF-8 text, or prints them in hexadecimal if they are not valid UTF-8. */

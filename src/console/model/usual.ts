@@ -1,7 +1,7 @@
 /** Compares the steps of a run with their usual durations. */
 import type { HandlerStepStats, StepStats, TimeCategory } from "#core/api-types/views";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
-import { stepGroupKeyOf } from "#core/journal/step-times";
+import { PERMIT_CALL_NAME, stepGroupKeyOf } from "#core/journal/step-times";
 import type { Step } from "./step.ts";
 
 const OUTSIDE: Readonly<Partial<Record<TimeCategory, string>>> = {
@@ -18,14 +18,16 @@ export function stepKindAndNameLabels({
 }: Pick<StepStats, "kind" | "name">): [string, string] {
   const outside = OUTSIDE[kind];
   if (outside !== undefined) return ["", outside];
+  if (kind === "call" && name === PERMIT_CALL_NAME) return ["", "waiting for a permit"];
   return [traitsOfStepKind(kind).word ?? kind, name || (kind === "signal" ? "awakeable" : "")];
 }
 
 export function findUsualStepTiming(
   usual: HandlerStepStats | null | undefined,
   step: Step | undefined,
-) {
+): StepStats | undefined {
   if (!usual || step === undefined) return undefined;
+  if (step.group !== undefined) return findUsualStepTiming(usual, step.group.lead);
   const { kind, called } = step;
   const isAwakeable = kind === "signal" && step.name.startsWith("sign_");
   const own = isAwakeable ? "awakeable" : step.name;

@@ -1,6 +1,6 @@
-import { batch, useComputed, useSignal } from "@preact/signals";
+import { batch, computed, useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { useShortcuts } from "../frame/keys.ts";
 import { useSize } from "./size.ts";
 
@@ -47,7 +47,10 @@ export function VirtualRows<T>(props: VirtualRowsProps<T>) {
   const box = useSize(({ clientHeight }) => {
     viewportHeight.value = clientHeight;
   });
-  const from = useComputed(() => Math.max(0, Math.floor(top.value / height) - BEYOND));
+  const from = useMemo(
+    () => computed(() => Math.max(0, Math.floor(top.value / height) - BEYOND)),
+    [height],
+  );
   const shown = Math.min(RECYCLED, Math.ceil(viewportHeight.value / height) + 2 * BEYOND);
   const to = Math.min(count, from.value + shown);
   const seen = useRef("");
@@ -60,7 +63,7 @@ export function VirtualRows<T>(props: VirtualRowsProps<T>) {
     onShown?.(first, past);
   };
   const currentHeight = viewportHeight.value;
-  useLayoutEffect(() => reportVisible(top.peek()), [count, currentHeight]);
+  useLayoutEffect(() => reportVisible(top.peek()), [count, currentHeight, height]);
   useEffect(() => {
     const element = box.current;
     if (element === null || chosen < 0) return;
@@ -68,7 +71,7 @@ export function VirtualRows<T>(props: VirtualRowsProps<T>) {
     if (above < element.scrollTop) element.scrollTop = above;
     const bottom = above + height + (head === undefined ? 0 : headHeight) - element.clientHeight;
     if (bottom > element.scrollTop) element.scrollTop = bottom;
-  }, [chosen]);
+  }, [chosen, height]);
   useRowKeys(props, Math.max(1, Math.floor(viewportHeight.value / height) - 2));
   const whole = count * height + (head === undefined ? 2 : headHeight + 2);
   return (

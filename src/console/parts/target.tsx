@@ -1,6 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { escapeInvisible, shortenCallTarget } from "../model/format.ts";
 import { printTarget } from "../model/read-steps.ts";
+import { InScope } from "./scope-link.tsx";
 import { isNarrow } from "./screen.ts";
 
 interface TargetProps {
@@ -15,6 +16,8 @@ interface TargetProps {
   readonly charactersMax?: number;
   /** Renders the key, for example with search matches highlighted. */
   readonly write?: (text: string) => ComponentChildren;
+  /** Makes the scope a link to its tenant. The label must then not be inside a link. */
+  readonly linksScope?: true;
 }
 
 /** The maximum length of a target in the first column of a list, in characters. */
@@ -28,6 +31,7 @@ const TARGET_CHARACTERS_NARROW = 26;
 export function CallTargetLabel({
   of,
   write,
+  linksScope,
   charactersMax = isNarrow.value ? TARGET_CHARACTERS_NARROW : TARGET_CHARACTERS,
 }: TargetProps) {
   const { service, key, handler } = shortenCallTarget(of, charactersMax);
@@ -53,7 +57,8 @@ export function CallTargetLabel({
       )}
       <i>/</i>
       {handler}
-      {of.scope && <span class="soft"> in {of.scope}</span>}
+      {of.scope &&
+        (linksScope ? <InScope scope={of.scope} /> : <span class="soft"> in {of.scope}</span>)}
     </span>
   );
 }

@@ -25,6 +25,7 @@
 
 import type { InvocationDisplayState } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
+import type { BuiltInStepColumns } from "./built-in-steps.ts";
 import type { ObjectExpiry } from "./expiry.ts";
 import type { LimitQueuePosition, LimitSlotKind, SlotHolder } from "./limit-usage.ts";
 import type { TypicalRunStats } from "./lists.ts";
@@ -232,7 +233,7 @@ export interface JournalView {
  * Steps in journal order, in columnar form: `kind[3]` and `name[3]` belong to `index[3]`.
  * Properties that few steps have are in separate lists, whose `row` is the position in the columns.
  */
-export interface StepColumns {
+export interface StepColumns extends BuiltInStepColumns {
   /** The journal index, which identifies the step in other requests. */
   readonly index: readonly number[];
   readonly kind: readonly StepKind[];

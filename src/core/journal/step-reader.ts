@@ -33,6 +33,8 @@ export interface Step {
   readonly previousMs: number;
   /** Undefined while there is no result. */
   endMs: number | undefined;
+  /** Index of the entry with the result, once there is one. */
+  endIndex?: number | undefined;
   input: Uint8Array | undefined;
   result: Uint8Array | undefined;
   failure: Failure | undefined;
@@ -105,6 +107,7 @@ export class StepReader {
       startMs,
       previousMs,
       endMs: completionIds.length === 0 ? startMs : undefined,
+      endIndex: completionIds.length === 0 ? index : undefined,
       input,
       result,
       failure,
@@ -122,13 +125,14 @@ export class StepReader {
     const step = this.#open.get(id);
     if (step === undefined) return undefined;
     this.#open.delete(id);
+    const end = { endMs: atMs, endIndex: this.#length - 1 };
     if (invocationId !== undefined) {
       const target = step.called?.target ?? null;
       if (!isInvocationlessService(target?.service)) step.called = { id: invocationId, target };
-      if (step.kind !== "call") step.endMs = atMs;
+      if (step.kind !== "call") Object.assign(step, end);
       return step;
     }
-    return Object.assign(step, { endMs: atMs, result, failure });
+    return Object.assign(step, end, { result, failure });
   }
 }
 

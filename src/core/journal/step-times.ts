@@ -20,6 +20,9 @@ export function criticalPath<T extends TimeSpan>(spans: readonly T[]): readonly 
   return path.reverse();
 }
 
+/** The name under which timings list the waits for permits. */
+export const PERMIT_CALL_NAME = "stet.limits / acquire";
+
 const NAME_LENGTH_MAX = 200;
 
 /** Replaces the words that contain digits: `fetch page 7` becomes `fetch page …`. */

@@ -39,9 +39,11 @@ export function openLimitUsage(parts: NodeParts) {
   };
   const named = (texts: readonly string[]) =>
     texts.length > 0 ? [{ detail: texts.join(", ") }] : [];
+  const budgets = openBudgets(parts);
   return {
-    budgets: openBudgets(parts),
+    budgets,
     routeServices: {
+      budgets,
       limitUsage: {
         levels: () => scanLimitLevels(host),
         history: () => watch.history(),
@@ -79,7 +81,7 @@ export function openLimitUsage(parts: NodeParts) {
   };
 }
 
-/** Lets handlers query budgets, and returns the source from which the ingress reads them. */
+/** Lets handlers query budgets, and returns the source from which the APIs read them. */
 function openBudgets({ host, cluster, registry, deployments }: NodeParts): BudgetSource {
   const reader = new BudgetReader(host, () => cluster.format);
   const limitScopes = () => limitScopesOf(registry.view());

@@ -282,6 +282,7 @@ export async function startAdmin(
       stalls: async () => [],
       coordinators: undefined as never,
     },
+    budgets: { read: async () => [], limitScopes: () => ({ shared: [], scoped: [] }) },
     awaitLimits: async () => options.rules?.behind ?? [],
     documents,
     format: () => 4,

@@ -232,6 +232,7 @@ describe("a journal", () => {
       ["output", "", "42"],
     ]);
     expect(steps.took_ms).toEqual([0, expect.any(Number), 0]);
+    expect(steps.result_offset).toEqual([0, 1, 0]);
 
     const page = await api("GET", `/stet/invocations/${id}/journal?from=1&limit=1&preview=1`);
     expect(page.json).toMatchObject({ next: 3, steps: { index: [1], result: ["4"] } });

@@ -2,6 +2,7 @@
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LimitUsage } from "#core/api-types/limit-usage";
+import type { ScopeBudgets } from "#core/api-types/scopes";
 import { outputOf } from "#fixtures/run-built";
 import { exchange, PATIENTLY } from "#fixtures/webhooks";
 import { startLinkedNode } from "./linked-node.ts";
@@ -53,6 +54,7 @@ const model = restate.service({
     ),
     hold,
     slow: restate.handlers.handler({ metadata: { "stet.limit": "slow" } }, hold),
+    draw: restate.handlers.handler({ metadata: { "stet.limit": "gpu/{scope}" } }, async () => 1),
   },
 });
 
@@ -222,6 +224,26 @@ test.each<[Who, readonly string[]]>([
     const rows = await sql(who, `SELECT pattern FROM ${table}`);
     expect(rows.map(({ pattern }) => pattern).toSorted()).toEqual(expected);
   }
+});
+
+test("a token sees the budgets that count only its scope, and no others", async () => {
+  const rules = ["gpu", "gpu/*"].map((pattern) => ({ pattern, limits: { budgets: ["7/1d"] } }));
+  await exchange("PUT", `${cluster.node.admin}/limits/rules`, rules, cluster.as());
+  await call("acme", "/restate/scope/acme/call/Model/draw", null);
+  const seenBy = async (who: Who, scope: string) => {
+    const path = `/stet/scopes/${scope}/budgets`;
+    const { status, json } = await cluster.admin(path, undefined, tokens.get(who));
+    if (status !== 200) return status;
+    return (json as ScopeBudgets).budgets.map(({ level, left }) => `${level} ${left}`);
+  };
+
+  expect(await seenBy("acme", "acme")).toEqual(["acme 98", "gpu/acme 6"]);
+  expect(await seenBy("root", "beta")).toEqual(["beta 99", "gpu/beta 7"]);
+  // All tenants count against `openai`, and callers choose the second part of that limit.
+  expect(await seenBy("openai", "openai")).toEqual(["gpu/openai 7"]);
+  expect(await seenBy("acme", "beta")).toBe(403);
+  expect(await seenBy("adaOfAcme", "acme")).toBe(403);
+  expect(await seenBy("root", "gpu%2Facme")).toBe(400);
 });
 
 test("nothing takes an answer for a scope whose key is destroyed", async () => {

@@ -20,6 +20,7 @@ import { SIZE_MAX, sizeOfConsole } from "./size.ts";
 import { SLIPS } from "./slips.ts";
 import { perform, WAYS, type Way } from "./tasks/perform.ts";
 import { TASKS } from "./tasks/tasks.ts";
+import { openTenants, TENANT_DEEDS, type Tenants, tenantViewsOf } from "./tenants.ts";
 import { type View, viewsOf } from "./views.ts";
 import { SCREENS, Visitor, type Width } from "./visitor.ts";
 
@@ -33,7 +34,7 @@ the size of the console. Writes pictures of every page to .build/ui-pictures, at
 light and dark, and as people see them who cannot tell red from green: look at them.
 
 Options, each of which selects a part; names match if they contain one of the given ones:
-  --view NAME,…  pages, as views.ts calls them
+  --view NAME,…  pages, as views.ts and tenants.ts call them
   --deed NAME,…  changes and questions; also "three nodes", "sign in", "first row",
                  "gradual release"
   --task NAME,…  tasks, as docs/console.md calls them; "" for all
@@ -109,6 +110,10 @@ async function main(): Promise<number> {
     const night = await Night.open();
     await tally.run(night, [() => night.furnish(), ...nightChecks(night, choice)]);
   }
+  if (tenantChecks(UNOPENED, choice).length > 0) {
+    const tenants = await openTenants();
+    await tally.run(tenants, tenantChecks(tenants, choice));
+  }
   if (taskChecks(UNOPENED, choice).length > 0) {
     const night = await Night.open();
     await tally.run(night, taskChecks(night, choice));
@@ -153,6 +158,10 @@ function nightChecks(night: Night, choice: Choice): readonly Check[] {
   return pageChecks(night, { views: NIGHT_VIEWS, deeds: NIGHT_DEEDS }, choice);
 }
 
+function tenantChecks(tenants: Tenants, choice: Choice): readonly Check[] {
+  return pageChecks(tenants, { views: tenantViewsOf(tenants), deeds: TENANT_DEEDS }, choice);
+}
+
 function releaseChecks(releases: Releases, { widths }: Choice): readonly Check[] {
   return RELEASE_STORY.flatMap((part): readonly Check[] =>
     "does" in part
@@ -188,7 +197,7 @@ class Tally {
   failed = 0;
 
   /** Runs checks against a node, and closes it. */
-  async run(scene: Shop | Night | Releases, checks: readonly Check[]): Promise<void> {
+  async run(scene: Shop | Night | Releases | Tenants, checks: readonly Check[]): Promise<void> {
     let visitor: Visitor | undefined;
     try {
       visitor = await Visitor.start(scene.admin);

@@ -35,6 +35,7 @@ import { releaseRoutes } from "./releases.ts";
 import { replayCheckRoute } from "./replay.ts";
 import { ruleRoutes } from "./rules.ts";
 import { scheduleRoutes } from "./schedules.ts";
+import { scopeBudgetsRoute } from "./scope-budgets.ts";
 import { serdeRoutes } from "./serdes.ts";
 import { adminOpenApiRoute, healthRoute, versionRoute } from "./server.ts";
 import {
@@ -84,6 +85,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...batchOperationRoutes,
   ...ruleRoutes,
   limitUsageRoute,
+  scopeBudgetsRoute,
   ...scheduleRoutes,
   ...subscriptionRoutes,
   ...eventRoutes,

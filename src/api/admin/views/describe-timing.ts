@@ -1,6 +1,7 @@
 /** Explains in a sentence why an invocation takes as long as it does. */
 import { formatElapsed } from "#base/elapsed";
 import type { SentencePart, TimeCategory } from "#core/api-types/views";
+import { PERMIT_CALL_NAME } from "#core/journal/step-times";
 import { plain, quoted, strong, timeSincePart } from "./sentence-parts.ts";
 import type { InvocationTiming, StepGroupTiming } from "./time-spent.ts";
 
@@ -89,6 +90,7 @@ const WORDS: Readonly<Record<TimeCategory, readonly [string, string?]>> = {
 function nameOf({ kind, name }: StepGroupTiming): Parts {
   const [unnamed, before = ""] = WORDS[kind];
   if (name === "") return [plain(unnamed)];
+  if (kind === "call" && name === PERMIT_CALL_NAME) return [plain("waiting for a permit")];
   if (kind === "call" || kind === "attach") return [plain(before), quoted(name)];
   return [plain(`${before}“`), quoted(name), plain("”")];
 }

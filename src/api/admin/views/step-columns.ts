@@ -1,8 +1,10 @@
 /** Converts steps to the columnar form that the console reads. */
 
+import type { BuiltInStepView } from "#core/api-types/built-in-steps";
 import type { StepColumns } from "#core/api-types/views";
 import type { Step } from "#core/journal/index";
 import { formatRfc3339, hideSignedTokens, shortenText } from "#core/model/index";
+import { builtInViewOf, withBuiltInResult } from "./built-in-steps.ts";
 import { payloadPreviewOf } from "./payload-preview.ts";
 
 /** Maximum length of a failure message, which may contain a handler's stack trace. */
@@ -19,6 +21,7 @@ export interface StepPreview extends Omit<Step, "input" | "result" | "failure"> 
   readonly failure: { readonly code: number; readonly message: string } | undefined;
   readonly input: Cell;
   readonly result: Cell;
+  readonly builtIn: BuiltInStepView | undefined;
 }
 
 /** Converts the journal steps of one `StepReader` to previews with truncated payloads. */
@@ -28,7 +31,7 @@ export class StepPreviewer {
    * The input preview of each step. It is kept because the reader returns a step again when the
    * step gets its result.
    */
-  readonly #inputs = new WeakMap<Step, Cell>();
+  readonly #inputs = new WeakMap<Step, Pick<StepPreview, "input" | "builtIn">>();
 
   /** @param previewBytes bytes of each payload that are shown */
   constructor(previewBytes: number) {
@@ -40,14 +43,19 @@ export class StepPreviewer {
    * unfinished steps.
    */
   take(step: Step): StepPreview {
-    const input = this.#inputs.get(step) ?? cellOf(step.input, this.#previewBytes);
-    this.#inputs.set(step, input);
+    const known = this.#inputs.get(step) ?? {
+      input: cellOf(step.input, this.#previewBytes),
+      builtIn: builtInViewOf(step),
+    };
+    this.#inputs.set(step, known);
     step.input = undefined;
     const failure = step.failure && {
       code: step.failure.code,
       message: shortenText(hideSignedTokens(step.failure.message), MESSAGE_LENGTH_MAX),
     };
-    return { ...step, input, result: cellOf(step.result, this.#previewBytes), failure };
+    const result = cellOf(step.result, this.#previewBytes);
+    const builtIn = withBuiltInResult(known.builtIn, step);
+    return { ...step, input: known.input, result, failure, builtIn };
   }
 }
 
@@ -69,6 +77,10 @@ export function stepColumnsOf(steps: readonly StepPreview[], epochMs: number): S
     until: rowsWith(steps, ({ untilMs }) => {
       return untilMs === undefined ? undefined : { at: formatRfc3339(untilMs) };
     }),
+    result_offset: steps.map(({ index, endIndex }) =>
+      endIndex === undefined ? null : endIndex - index,
+    ),
+    built_in: rowsWith(steps, ({ builtIn }) => builtIn),
   };
 }
 

@@ -117,7 +117,8 @@ function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPick
   );
 }
 
-function Says({ row, searched }: RowProps) {
+/** Says what a run does, waits for, or gave. */
+export function Says({ row, searched }: RowProps) {
   const { state, sentence, step, error, result, found } = row;
   if (state === "succeeded" && result && result !== "null") {
     return (

@@ -53,7 +53,9 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   return (
     <aside class="sheet detail preview" aria-label="Selected run" aria-busy={!glimpse && !problem}>
       <header>
-        <h2>{known && <CallTargetLabel of={known} charactersMax={TITLE_CHARACTERS} />}</h2>
+        <h2>
+          {known && <CallTargetLabel of={known} charactersMax={TITLE_CHARACTERS} linksScope />}
+        </h2>
         <a class="button" href={linkTo(["invocations", id])}>
           Open <kbd>Enter</kbd>
         </a>

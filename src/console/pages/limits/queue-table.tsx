@@ -74,13 +74,17 @@ function Name({ id, service, key, handler, scope, limit_key: limitKey }: QueueRo
     value === undefined ? [] : [printFilterWord(name, [value])],
   );
   return (
-    <a class="ink users" href={linkTo(["invocations"], { show: ["queued", ...words].join(" ") })}>
-      <b>{oneLine(service)}</b>
-      {` / ${oneLine(key ?? handler ?? "")} `}
+    <>
+      <a class="ink users" href={linkTo(["invocations"], { show: ["queued", ...words].join(" ") })}>
+        <b>{oneLine(service)}</b>
+        {` / ${oneLine(key ?? handler ?? "")} `}
+      </a>
       {scope !== undefined && (
-        <span class="tag">{[scope, limitKey].filter(Boolean).join("/")}</span>
+        <a class="tag" href={linkTo(["tenants", scope])}>
+          {[scope, limitKey].filter(Boolean).join("/")}
+        </a>
       )}
-    </a>
+    </>
   );
 }
 

@@ -5,6 +5,7 @@ import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { formatDuration, oneLine, shortId } from "../../model/format.ts";
 import type { HealthIssue } from "../../model/issues.ts";
+import { groupSteps } from "../../model/step-groups.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago } from "../../parts/time.tsx";
 
@@ -52,7 +53,9 @@ export function ExampleRun(shown: { issue: HealthIssue; id: string; isHolder: bo
   const { value } = useResource("example", load, () => EVERY_MS).state.value;
   if (value === undefined) return null;
   const { run, all } = value;
-  const steps = all.filter(({ kind }) => kind !== "input" && kind !== "output").slice(-STEPS_SHOWN);
+  const steps = groupSteps(all, run)
+    .filter(({ kind }) => kind !== "input" && kind !== "output")
+    .slice(-STEPS_SHOWN);
   return (
     <>
       <h3 class="caption">

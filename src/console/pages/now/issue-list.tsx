@@ -9,6 +9,7 @@ import {
   isIssueKnownOrOver,
   isProblemCause,
 } from "../../model/issues.ts";
+import { InScope } from "../../parts/scope-link.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { runsLink } from "./activity-chart.tsx";
 import { PrimaryIssueAction } from "./remedies.tsx";
@@ -29,13 +30,14 @@ export function issueStateOf(issue: HealthIssue): string {
   return isProblemCause(issue) ? issue.state : "failed";
 }
 
-export function IssueTitle({ of }: { readonly of: HealthIssue }) {
+export function IssueTitle({ of, linksScope }: { of: HealthIssue; linksScope?: true }) {
+  const scope = isProblemCause(of) && of.scope;
   return (
     <>
       <b>{oneLine(isProblemCause(of) ? of.service : of.name)}</b>{" "}
       <span class="soft">
         {isProblemCause(of) ? `/ ${oneLine(of.key ?? of.handler ?? "")}` : "schedule"}
-        {isProblemCause(of) && of.scope && ` in ${of.scope}`}
+        {scope && (linksScope ? <InScope scope={scope} /> : ` in ${scope}`)}
       </span>
     </>
   );

@@ -60,7 +60,7 @@ export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
       <h2 class="caption">Cause</h2>
       <div class="sheet detail">
         <h3 class="title users">
-          <IssueTitle of={issue} />
+          <IssueTitle of={issue} linksScope />
         </h3>
         <p class="soft users">
           {isProblemCause(issue)

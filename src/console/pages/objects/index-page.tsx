@@ -2,6 +2,7 @@
  * Lists the objects of a service with the values of its state index, with filtering, sorting and
  * paging.
  */
+
 import {
   explainIncompleteList,
   type ListedObject,
@@ -14,6 +15,7 @@ import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, linkToObject, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { counted, oneLine, truncateMiddle } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
+import { InScope } from "../../parts/scope-link.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 
 const BUILDING_MS = 2_000;
@@ -192,7 +194,7 @@ function Row({ service, fields, object: { scope, key, values } }: RowProps) {
         <a class="ink users" href={linkToObject({ service, key, scope })}>
           <b>{short(key) || "(empty)"}</b>
         </a>
-        {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
+        {scope !== null && <InScope scope={scope} />}
       </td>
       {fields.map((field) => (
         <td key={field} class={values[field] === null ? "soft" : "users"}>

@@ -128,7 +128,11 @@ function Title({ name: { service, key, scope } }: ObjectProps) {
       <b>{oneLine(service)}</b>
       <i>/</i>
       {truncateMiddle(oneLine(key), TITLE_CHARACTERS) || "(empty)"}{" "}
-      {scope !== null && <span class="tag">scope {oneLine(scope)}</span>}
+      {scope !== null && (
+        <a class="tag" href={linkTo(["tenants", scope])}>
+          scope {oneLine(scope)}
+        </a>
+      )}
     </span>
   );
 }

@@ -13,6 +13,7 @@ import { counted, formatBytes, formatCount, oneLine } from "../../model/format.t
 import { sum } from "../../model/issues.ts";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { VirtualRows } from "../../parts/rows.tsx";
+import { InScope } from "../../parts/scope-link.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
@@ -231,28 +232,32 @@ function describe(service: string, list: ObjectKeyList | undefined) {
 }
 
 function KeyRow({ service, object }: { readonly service: string; readonly object: ListedObject }) {
-  const { key, scope, holder, waiting, state_keys, state_bytes } = object;
+  const { key, scope, state_keys, state_bytes } = object;
   return (
     <>
       <span>
         <a class="ink users" href={linkToObject({ service, key, scope })} tabIndex={-1}>
           <b>{oneLine(key) || "(empty)"}</b>
         </a>
-        {scope !== null && <span class="soft users"> in {oneLine(scope)}</span>}
+        {scope !== null && <InScope scope={scope} tabIndex={-1} />}
       </span>
       <span>
-        {holder === null ? (
-          <span class="soft">free</span>
-        ) : (
-          <a class="ink" href={linkTo(["invocations", holder])} tabIndex={-1}>
-            <StateIcon state="running" /> held
-            {waiting > 0 && <b>, {formatCount(waiting)} waiting</b>}
-          </a>
-        )}
+        <KeyHolder {...object} />
       </span>
       <span class="number soft">
         {state_keys > 0 ? `${counted(state_keys, "value")}, ${formatBytes(state_bytes)}` : "none"}
       </span>
     </>
+  );
+}
+
+/** Says whether a run holds an object's key, and links to that run. */
+export function KeyHolder({ holder, waiting }: ListedObject) {
+  if (holder === null) return <span class="soft">free</span>;
+  return (
+    <a class="ink" href={linkTo(["invocations", holder])} tabIndex={-1}>
+      <StateIcon state="running" /> held
+      {waiting > 0 && <b>, {formatCount(waiting)} waiting</b>}
+    </a>
   );
 }

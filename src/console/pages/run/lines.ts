@@ -6,6 +6,7 @@ import type { FailedAttempt, WaitingFor } from "#core/api-types/views";
 import { stepAsOf } from "../../model/moments.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
+import { partsOf } from "../../model/step-parts.ts";
 
 export interface StepLine {
   /**
@@ -50,11 +51,15 @@ export function buildStepLines(known: Known): StepLine[] {
   const { steps, waits, next, attempts, words, onlyFailed, runId, depth = 0 } = known;
   const origin = { runId, depth };
   const idOf = (id: string) => (depth === 0 ? id : `${runId}.${id}`);
-  const attemptsAt = Map.groupBy(attempts, ({ step_index }) => step_index);
-  const waitsAt = Map.groupBy(waits, ({ step_index }) => step_index);
+  const rowOf = rowFinderOf(steps);
+  const attemptsAt = Map.groupBy(attempts, ({ step_index }) => rowOf(step_index));
+  const rowOfWait = (wait: WaitingFor) =>
+    rowOf(wait.kind === "awakeable" ? wait.awakeable : wait.step_index);
+  const waitsAt = Map.groupBy(waits, rowOfWait);
   const indexes = new Set(waits.length === 0 ? [] : steps.map(({ index }) => index));
   const happened = steps.map((step): StepLine => {
     const failed = attemptsAt.get(step.index) ?? NONE;
+    const own = waitsAt.get(step.index);
     return {
       runId,
       depth,
@@ -63,13 +68,14 @@ export function buildStepLines(known: Known): StepLine[] {
       name: step.name,
       state: stateOf(step, failed.length),
       step,
-      wait: waitsAt.get(step.index)?.[0],
+      // An approval also waits for its timer, but only its answer can be given by hand.
+      wait: own?.find(({ kind }) => kind !== "timer") ?? own?.[0],
       attempts: failed,
       usualMs: undefined,
     };
   });
   const awaited = waits
-    .filter(({ kind, step_index: index }) => kind !== "retry" && !indexes.has(index ?? -1))
+    .filter((wait) => wait.kind !== "retry" && !indexes.has(rowOfWait(wait)))
     .map((known): StepLine => {
       // The journal does not record when the wait for a signal began, so use the end of the last
       // step.
@@ -89,6 +95,25 @@ export function buildStepLines(known: Known): StepLine[] {
   });
   const all = [...happened, ...awaited, ...expected];
   return words === "" && !onlyFailed ? all : all.filter((line) => matches(line, words, onlyFailed));
+}
+
+/** Returns a function that finds the index of the row with a journal index or an awakeable. */
+function rowFinderOf(steps: readonly Step[]): (key: number | string | null) => number {
+  const rows = new Map<number | string | null | undefined, number>();
+  for (const { index, group } of steps) {
+    for (const part of group?.parts ?? []) rows.set(part.index, index);
+    if (group?.approval !== undefined) rows.set(group.approval.awakeable, index);
+  }
+  return (key) => rows.get(key) ?? (typeof key === "number" ? key : -1);
+}
+
+/** Returns the position of the row that a URL names, also by the index of one of its parts. */
+export function findLine(lines: readonly StepLine[], id: string | null): number {
+  if (id === null) return -1;
+  const hasPart = (step: Step) => partsOf(step).some(({ index }) => String(index) === id);
+  return lines.findIndex(
+    (line) => line.id === id || (line.depth === 0 && line.step?.group && hasPart(line.step)),
+  );
 }
 
 function matches(line: StepLine, words: string, onlyFailed: boolean): boolean {
@@ -136,7 +161,8 @@ export function mergeRepeatedSteps(lines: readonly StepLine[]): readonly StepLin
       folded.push(line);
       continue;
     }
-    const step = { ...last.step, endMs: line.step.endMs };
+    // The permits and the stream of the first step say nothing about the others.
+    const step = { ...last.step, endMs: line.step.endMs, group: undefined };
     folded[folded.length - 1] = { ...last, name, step, repeats: (last.repeats ?? 1) + 1 };
   }
   return folded;

@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import type { CriticalPathStep, InvocationView, TimingView } from "#core/api-types/views";
 import { printFilterWord } from "#core/filter-words/index";
+import { PERMIT_CALL_NAME } from "#core/journal/step-times";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
 import { getResultBytes, type Journal } from "../../api/run.ts";
@@ -176,7 +177,8 @@ function PathCard({ path }: { readonly path: readonly CriticalPathStep[] }) {
   );
 }
 
-function stateOfTime({ kind }: CriticalPathStep): string {
+function stateOfTime({ kind, name }: CriticalPathStep): string {
+  if (name === PERMIT_CALL_NAME) return "waiting";
   return kind === "run" || kind === "call" ? "running" : "waiting";
 }
 

@@ -4,11 +4,13 @@ import { describeJournalSize } from "#core/journal/journal-size";
 import type { Journal } from "../../api/run.ts";
 import { currentView, linkTo, linkToObject, updateUrlQuery } from "../../frame/router.ts";
 import { escapeInvisible, formatDuration, oneLine, shortId } from "../../model/format.ts";
+import { partsOf } from "../../model/step-parts.ts";
 import { Time } from "../../parts/time.tsx";
 import { FailedAttemptList } from "./attempts.tsx";
 import { CompleteWaitForm } from "./complete-wait.tsx";
 import { waitLabelOf } from "./lines.ts";
 import { RerunForm, rerunObstacleOf, StepActions } from "./step-actions.tsx";
+import { findAwaitedApproval, GroupDetails } from "./step-group.tsx";
 
 const KEY_CHARACTERS = 80;
 const GONE = {
@@ -25,7 +27,9 @@ interface RunDetailsProps {
 /** The panel with details of the run as a whole, shown while no step is selected. */
 export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProps) {
   const { key, deployment, waiting_for: waits } = run;
-  const [wait] = waits;
+  const approval = findAwaitedApproval(steps, waits);
+  const answerable = approval ? waits.filter(({ kind }) => kind !== "timer") : waits;
+  const wait = answerable.length === 1 ? answerable[0] : undefined;
   const [input] = steps;
   if (
     currentView.value.query.has("again") &&
@@ -44,20 +48,21 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
       </aside>
     );
   }
-  const failing = steps.findLast(({ index, endMs }) => {
-    return index === run.failure?.step_index && endMs === undefined;
-  });
+  const failing = steps.findLast((step) =>
+    partsOf(step).some(({ index, endMs }) => index === run.failure?.step_index && !endMs),
+  );
   const canBeCompleted = wait?.kind === "awakeable" || wait?.kind === "promise";
   return (
     <aside class="sheet detail run-panel" aria-label="About this run">
       <h2 class="users">
-        {canBeCompleted && waits.length === 1
-          ? `Answer ${oneLine(waitLabelOf(wait))}`
+        {canBeCompleted
+          ? oneLine(approval?.name || `Answer ${waitLabelOf(wait)}`)
           : failing
             ? oneLine(failing.name || "The step that fails")
             : "This run"}
       </h2>
-      {wait !== undefined && waits.length === 1 && (
+      {approval && <GroupDetails step={approval} linkToStream={undefined} />}
+      {wait !== undefined && (
         // The `key` prop resets the form, so that a value typed for one awakeable or promise is
         // never sent to another.
         <CompleteWaitForm key={waitLabelOf(wait)} id={run.id} wait={wait} />

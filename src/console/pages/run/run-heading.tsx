@@ -3,7 +3,7 @@ import type { InvocationView, SentencePart, TimingView } from "#core/api-types/v
 import { listInvocations } from "../../api/invocations.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo } from "../../frame/router.ts";
-import { formatDuration, truncateMiddle } from "../../model/format.ts";
+import { counted, formatDuration, truncateMiddle } from "../../model/format.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { sentenceToneOf } from "../../model/sentence.ts";
 import type { Step } from "../../model/step.ts";
@@ -13,6 +13,7 @@ import { CallTargetLabel } from "../../parts/target.tsx";
 import { BusinessFieldTags } from "../invocations/about.tsx";
 import { CopyAsMenu } from "./copy-as.tsx";
 import { RunActions } from "./run-actions.tsx";
+import { describeApproval, findAwaitedApproval } from "./step-group.tsx";
 
 /** The maximum length of the key in the title. */
 const KEY_CHARACTERS = 60;
@@ -28,7 +29,12 @@ interface HeadingProps {
 export function RunHeading({ run, timing, steps }: HeadingProps) {
   const { id, called_by: caller } = run;
   const isFlames = currentView.value.query.has("flames");
-  const why = [...describeWait(run, steps.at(-1)), ...(timing?.sentence ?? [])];
+  const approval = run.state === "waiting" && findAwaitedApproval(steps, run.waiting_for);
+  const isPlain = !run.missing_code && !run.is_being_cancelled;
+  const behind = run.behind ? ` It holds its key, with ${counted(run.behind, "run")} in line.` : "";
+  const sentence =
+    approval && isPlain ? [...describeApproval(approval), { text: behind }] : run.sentence;
+  const why = approval ? [] : [...describeWait(run, steps.at(-1)), ...(timing?.sentence ?? [])];
   const list = useResource<InvocationList>(
     id,
     (signal) => listInvocations({ show: `id:${id}`, limit: 1, about: true }, signal),
@@ -58,11 +64,12 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
         <CallTargetLabel
           of={{ ...run, key: run.key && truncateMiddle(run.key, KEY_CHARACTERS) }}
           charactersMax={Infinity}
+          linksScope
         />
       </h1>
       <BusinessFieldTags about={list?.invocations[0]?.about} />
       <SentenceParts
-        parts={why.length === 0 ? run.sentence : [...run.sentence, { text: " " }, ...why]}
+        parts={why.length === 0 ? sentence : [...sentence, { text: " " }, ...why]}
         tone={sentenceToneOf(run.state)}
       />
       {run.failure?.advice !== undefined && <p>What to do: {run.failure.advice}.</p>}

@@ -7,8 +7,10 @@ import { moveFocus } from "../../frame/focus.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { currentView, goBack, linkTo, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
-import { formatCount } from "../../model/format.ts";
+import { counted, formatCount } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
+import { groupSteps } from "../../model/step-groups.ts";
+import { partsOf } from "../../model/step-parts.ts";
 import { findUsualStepTiming } from "../../model/usual.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { CompareTable, NO_RUN_TO_COMPARE } from "./compare-table.tsx";
@@ -17,6 +19,7 @@ import { type FollowedRun, useRun } from "./follow-run.ts";
 import { ServiceHandlerStats } from "./handler-context.tsx";
 import {
   buildStepLines,
+  findLine,
   mergeRepeatedSteps,
   type StepLine,
   stepLineAtTime,
@@ -31,6 +34,7 @@ import { RunHeading } from "./run-heading.tsx";
 import { useRunResource } from "./run-resource.ts";
 import { StepPanel } from "./step-panel.tsx";
 import { StepTable } from "./step-table.tsx";
+import { useStreamLinker } from "./stream-link.tsx";
 import { OverviewStrip, type VisibleTimeRange } from "./strip.tsx";
 import { type TimeCursor, useTimeCursor } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
@@ -58,18 +62,19 @@ export function RunPage({ id }: { readonly id: string }) {
   );
 }
 
-function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
+function Run({ run, journal, example }: Pick<StepsProps, "run" | "journal" | "example">) {
   const { value: timing } = useRunResource(run, getTiming);
   const travel = useTimeCursor(journal);
   const { query } = currentView.value;
   const { steps, next } = journal;
   const other = query.get("with");
+  const grouped = useMemo(() => groupSteps(steps, run), [steps]);
   useRunKeys(run);
   const hasNoSteps = run.step_count === 0 || journal.isHidden;
   const canMove = run.ended_at === null && run.deployment !== null && run.state !== "queued";
   return (
     <>
-      <RunHeading run={run} timing={timing} steps={steps} />
+      <RunHeading run={run} timing={timing} steps={grouped} />
       {canMove && !run.missing_code && <NewerDeploymentCheck run={run} />}
       {next !== null && (
         <p class="notice">The first {formatCount(steps.length)} steps are shown.</p>
@@ -79,13 +84,16 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
           Your role sees no payloads: steps, input, result and state are left out.
         </p>
       )}
+      {grouped !== steps && !query.has("flames") && other === null && (
+        <RawSwitch run={run} grouped={grouped} />
+      )}
       <div class="run-body">
         {hasNoSteps ? null : query.has("flames") ? (
           <FlameChart run={run} steps={steps} />
         ) : other !== null ? (
           <CompareTable run={run} steps={steps} other={other} />
         ) : (
-          <Steps {...{ run, journal, example, travel }} usual={timing?.usual} />
+          <Steps {...{ run, journal, grouped, example, travel }} usual={timing?.usual} />
         )}
         <RunCards run={run} journal={journal} timing={timing} atMs={travel.atMs}>
           {hasNoSteps && <RunDetails run={run} journal={journal} />}
@@ -99,13 +107,18 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
 interface StepsProps {
   readonly run: InvocationView;
   readonly journal: Journal;
+  /** The journal's steps, with the calls of built-in services joined to what they serve. */
+  readonly grouped: readonly Step[];
   readonly example: FollowedRun["example"];
   readonly usual: HandlerStepStats | null | undefined;
   readonly travel: TimeCursor;
 }
 
-function Steps({ run, journal, example, usual, travel }: StepsProps) {
-  const { steps, attempts } = journal;
+function Steps({ run, journal, grouped, example, usual, travel }: StepsProps) {
+  const { attempts } = journal;
+  const isRaw = currentView.value.query.has("raw");
+  const steps = isRaw ? journal.steps : grouped;
+  const linkToStream = useStreamLinker(run, journal.steps);
   const shown = useSignal<VisibleTimeRange>({ from: undefined, to: undefined });
   const unfolds = useSignal(false);
   const { query } = currentView.value;
@@ -113,17 +126,17 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   const words = query.get("steps") ?? "";
   const { waiting_for: waits } = run;
   const isFolded = query.get("repeats") !== null;
-  const calls = useUnfoldedCalls();
+  const calls = useUnfoldedCalls(isRaw);
   const own = useMemo(() => {
-    const next = run.ended_at === null ? followingIn(example, steps.length) : [];
+    const earlier = run.ended_at === null ? (example?.steps ?? []) : [];
+    const next = followingIn(isRaw ? earlier : groupSteps(earlier, undefined), journal.steps);
     return buildStepLines({ runId: run.id, steps, waits, next, attempts, words, onlyFailed });
   }, [run, steps, attempts, example, words, onlyFailed]);
   const lines = useMemo(() => {
     const all = unfoldCalls(own, calls.unfolded.value);
     return isFolded ? mergeRepeatedSteps(all) : all;
   }, [own, isFolded, calls.unfolded.value]);
-  const named = query.get("step");
-  const chosen = named === null ? -1 : lines.findIndex(({ id }) => id === named);
+  const chosen = findLine(lines, query.get("step"));
   const choose = (index: number): void => updateUrlQuery({ step: lines[index]?.id });
   useShortcuts([
     {
@@ -172,22 +185,42 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
           exampleId={example?.id}
           usual={usual}
           travel={travel}
+          linkToStream={linkToStream}
           onShown={(from, end) => {
             shown.value = { from: lines[from]?.step?.startMs, to: lines[end - 1]?.step?.endMs };
           }}
         />
         {line === undefined ? (
-          <RunDetails run={run} journal={journal} />
+          <RunDetails run={run} journal={{ ...journal, steps }} />
         ) : (
           <StepPanel
             run={run}
             line={stepLineAtTime(line, travel.atMs)}
             steps={steps}
+            linkToStream={linkToStream}
             usual={line.depth === 0 ? findUsualStepTiming(usual, line.step) : undefined}
           />
         )}
       </div>
     </>
+  );
+}
+
+/** Says how the rows relate to the run's count of steps, and switches between the two. */
+function RawSwitch({ run, grouped }: Pick<StepsProps, "run" | "grouped">) {
+  const isRaw = currentView.value.query.has("raw");
+  const flip = () => updateUrlQuery({ raw: isRaw ? undefined : "yes" });
+  useShortcuts([{ key: "e", does: "every step as it is recorded, or joined", run: flip }]);
+  const counts = `${counted(run.step_count, "step")} in ${counted(grouped.length, "row")}`;
+  return (
+    <p class="small soft raw-switch">
+      {isRaw
+        ? "Every step is shown as it is recorded."
+        : `${counts}: a permit, a streamed step or an approval is one row.`}{" "}
+      <button type="button" class="plain" title="e" onClick={flip}>
+        {isRaw ? "Join them" : "Show every step"}
+      </button>
+    </p>
   );
 }
 
@@ -232,11 +265,13 @@ async function compare(run: InvocationView): Promise<void> {
 }
 
 /**
- * Predicts a run's next steps: returns those after the first `count` in an earlier, successful run.
- * Omits signals, which come from outside the handler.
+ * Predicts a run's next rows: returns those of an earlier, successful run that begin after as many
+ * steps as this run has recorded. Omits signals, which come from outside the handler.
  */
-function followingIn(example: FollowedRun["example"], count: number): readonly Step[] {
-  return (example?.steps ?? []).slice(count).filter(({ kind }) => kind !== "signal");
+function followingIn(earlier: readonly Step[], recorded: readonly Step[]): readonly Step[] {
+  const indexes = earlier.flatMap(partsOf).map(({ index }) => index);
+  const from = indexes.sort((left, right) => left - right)[recorded.length] ?? Infinity;
+  return earlier.filter((row) => (row.group?.lead ?? row).index >= from && row.kind !== "signal");
 }
 
 /** Handles Escape: clears the selection on the page, or leaves the page if nothing is selected. */

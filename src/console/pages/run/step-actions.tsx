@@ -12,6 +12,7 @@ import { linkTo, navigate } from "../../frame/router.ts";
 import { counted, escapeInvisible, oneLine } from "../../model/format.ts";
 import { toEditableInput } from "../../model/input.ts";
 import type { Step } from "../../model/step.ts";
+import { partsOf } from "../../model/step-parts.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { Form } from "../../parts/form.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
@@ -20,7 +21,7 @@ import { ManualResultForm } from "./complete-wait.tsx";
 const NAMED_MAX = 8;
 /** An input or result of more bytes than this is not offered for editing before a rerun. */
 const EDITED_BYTES_MAX = 256_000;
-const HAS_EFFECTS = ["run", "call", "send"];
+const HAS_EFFECTS = ["run", "call", "send", "stream"];
 const TAKES_RESULTS = ["run", "call", "signal"];
 
 interface StepActionsProps {
@@ -37,7 +38,10 @@ export function rerunObstacleOf(run: InvocationView): string | undefined {
 }
 
 export function StepActions(props: StepActionsProps) {
-  const { run, step } = props;
+  const { run } = props;
+  // A rerun begins at the first part of a row, but a result belongs to its `run` step. A streamed
+  // step takes none, since its result has to name a draft.
+  const step = (props.step.kind === "run" && props.step.group?.lead) || props.step;
   const open = useSignal<"again" | "result" | undefined>(undefined);
   const opener = (form: typeof open.value, name: string, obstacle?: string) => (
     <button
@@ -64,17 +68,32 @@ export function StepActions(props: StepActionsProps) {
     );
   }
   if (open.value === "result" && run.ended_at !== null) {
-    return <OtherResult {...props} others={back} />;
+    return <OtherResult {...props} step={step} others={back} />;
   }
   if (isOpen) return <p class="buttons deeds">{opener("result", "Give it a result…")}</p>;
   if (run.ended_at === null) return null;
-  const obstacle = rerunObstacleOf(run);
+  const unfinished = unfinishedBefore(props);
+  const obstacle = rerunObstacleOf(run) ?? unfinished;
   return (
-    <p class="buttons deeds">
-      {opener("again", "Run again from here…", obstacle)}
-      {TAKES_RESULTS.includes(step.kind) && opener("result", "Give another result…", obstacle)}
-    </p>
+    <>
+      <p class="buttons deeds">
+        {opener("again", "Run again from here…", obstacle)}
+        {TAKES_RESULTS.includes(step.kind) && opener("result", "Give another result…", obstacle)}
+      </p>
+      {unfinished !== undefined && obstacle === unfinished && <p class="small soft">{obstacle}.</p>}
+    </>
   );
+}
+
+/** A rerun keeps all earlier steps, so it is refused if one has no result, as a timeout may not. */
+function unfinishedBefore({ step, steps }: StepActionsProps): string | undefined {
+  for (const row of steps) {
+    const open = partsOf(row).find(({ index, endMs }) => index < step.index && !endMs);
+    if (open === undefined) continue;
+    const what = open === row.group?.approval?.timer ? "The timeout of step" : "Step";
+    return `${what} ${row.index} never ended, so a new run can begin there at the latest`;
+  }
+  return undefined;
 }
 
 type FormProps = StepActionsProps & { readonly others: ComponentChildren };
@@ -158,7 +177,11 @@ function useEditable(id: string, step: Step | undefined) {
 }
 
 function repeated(steps: readonly Step[], from: number): string {
-  const again = steps.filter(({ index, kind }) => index >= from && HAS_EFFECTS.includes(kind));
+  const again = steps.filter((step) => {
+    const parts = step.group?.lead ? [step.group.lead] : partsOf(step);
+    const hasEffects = HAS_EFFECTS.includes(step.kind) || parts[0]?.called !== undefined;
+    return hasEffects && parts.some(({ index }) => index >= from);
+  });
   const names = again.slice(0, NAMED_MAX).map(({ name, kind }) => oneLine(name || kind, 40));
   const more = again.length > NAMED_MAX ? ` and ${again.length - NAMED_MAX} more` : "";
   if (again.length === 0) return "A new run goes on from here.";

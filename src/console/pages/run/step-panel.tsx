@@ -14,8 +14,9 @@ import { FailedAttemptList } from "./attempts.tsx";
 import { CompleteWaitForm } from "./complete-wait.tsx";
 import type { StepLine } from "./lines.ts";
 import { StepActions } from "./step-actions.tsx";
+import { GroupDetails, GroupParts } from "./step-group.tsx";
 import { StepPayload } from "./step-payload.tsx";
-import { StreamLink } from "./stream-link.tsx";
+import type { StreamLinker } from "./stream-link.tsx";
 
 interface StepPanelProps {
   readonly run: InvocationView;
@@ -24,13 +25,18 @@ interface StepPanelProps {
   /** The current steps of the run, regardless of the displayed time. */
   readonly steps: readonly Step[];
   readonly usual: StepStats | undefined;
+  readonly linkToStream: StreamLinker;
 }
 
 /** Shows the details of the selected step, and its actions. */
-export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
+export function StepPanel({ run, line, steps, usual, ...props }: StepPanelProps) {
   const { step, kind, name, attempts, wait } = line;
   const own = line.depth === 0 ? steps.find(({ index }) => index === step?.index) : undefined;
   const stream = streamNameOfTarget(step?.called);
+  const linkToStream = line.depth === 0 ? props.linkToStream : undefined;
+  const { group } = step ?? {};
+  const answer = step?.result && group?.approval?.chosen === undefined && group?.approval?.answer;
+  const withPayloads = group === undefined ? step : answer || group.lead;
   return (
     <aside class="sheet detail run-panel" aria-label="Chosen step">
       <p class="small soft">
@@ -48,6 +54,7 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
         <span class="soft">{kind}</span> {oneLine(shortenIds(name))}
       </h2>
       {step !== undefined && <Times step={step} failures={attempts.length} usual={usual} />}
+      {step !== undefined && <GroupDetails step={step} linkToStream={linkToStream} />}
       {wait?.kind === "awakeable" && <p class="mono users">{escapeInvisible(wait.awakeable)}</p>}
       {wait !== undefined && <CompleteWaitForm key={line.id} id={run.id} wait={wait} />}
       {step?.calledId !== undefined && (
@@ -55,21 +62,26 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
           <a href={linkTo(["invocations", step.calledId])}>Open the run that it called</a>
         </p>
       )}
-      {stream !== undefined && <StreamLink stream={stream} caller={own && run} />}
+      {stream !== undefined && linkToStream !== undefined && (
+        <p>
+          <a href={linkToStream(stream)}>Open the stream</a>
+        </p>
+      )}
       {step?.failure !== undefined && (
         <section data-state="failed">
           <h3 class="caption">Failed for good</h3>
           <p class="excerpt users">{escapeInvisible(step.failure)}</p>
         </section>
       )}
-      {step !== undefined && (
+      {withPayloads !== undefined && (
         <div key={line.id}>
-          <StepPayload id={line.runId} step={step} which="input" />
-          <StepPayload id={line.runId} step={step} which="result" />
+          <StepPayload id={line.runId} step={withPayloads} which="input" />
+          <StepPayload id={line.runId} step={withPayloads} which="result" />
         </div>
       )}
       {own !== undefined && <StepActions key={own.index} run={run} step={own} steps={steps} />}
       {attempts.length > 0 && <FailedAttemptList attempts={attempts} />}
+      {group !== undefined && <GroupParts runId={line.runId} parts={group.parts} />}
     </aside>
   );
 }
@@ -77,7 +89,8 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
 function statusOf({ step, wait, state }: StepLine): string {
   if (step === undefined) return wait === undefined ? "Has not begun" : "What it waits for";
   if (state === undefined || step.endMs === undefined) return `Step ${step.index}, no result yet`;
-  return `Step ${step.index}, recorded${step.kind === "run" ? ": it never runs again" : ""}`;
+  const isOwnCode = step.kind === "run" || step.kind === "stream";
+  return `Step ${step.index}, recorded${isOwnCode ? ": it never runs again" : ""}`;
 }
 
 interface TimesProps extends Pick<StepPanelProps, "usual"> {

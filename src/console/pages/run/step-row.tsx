@@ -9,6 +9,8 @@ import { findUsualStepTiming, isSlowerThanUsual } from "../../model/usual.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { NameValuePairs } from "../invocations/about.tsx";
 import { type StepLine, stepLineAtTime } from "./lines.ts";
+import { approvalOutcomeOf, GroupNotes } from "./step-group.tsx";
+import type { StreamLinker } from "./stream-link.tsx";
 
 const BAR_PIXELS_MIN = 3;
 const INDENT_PIXELS = 16;
@@ -38,6 +40,7 @@ interface StepRowProps {
    * of a predicted step.
    */
   readonly lastTime: string | undefined;
+  readonly linkToStream: StreamLinker;
 }
 
 export function StepRow(props: StepRowProps) {
@@ -45,10 +48,13 @@ export function StepRow(props: StepRowProps) {
   const then = stepLineAtTime(line, atMs);
   const { step, kind, name, depth, repeats } = line;
   const stretch = stepTimeInterval(line, nowMs);
-  const tookMs = stretch === undefined ? 0 : stretch.endMs - stretch.startMs;
-  const isRecorded = then.step?.endMs !== undefined && kind === "run";
+  const isRecorded = then.step?.endMs !== undefined && (kind === "run" || kind === "stream");
+  // The usual time of a step does not include its wait for a permit.
+  const workedMs = stretch === undefined ? 0 : stretch.endMs - workStartOf(line, stretch);
   const isSlower =
-    repeats === undefined && isSlowerThanUsual(tookMs, findUsualStepTiming(usual, step)?.median_ms);
+    repeats === undefined &&
+    isSlowerThanUsual(workedMs, findUsualStepTiming(usual, step)?.median_ms);
+  const linkToStream = depth === 0 ? props.linkToStream : undefined;
   return (
     <>
       <span class="number small soft">{step?.index}</span>
@@ -83,19 +89,23 @@ export function StepRow(props: StepRowProps) {
       >
         {tookOf(line, stretch)}
       </span>
+      {then.step !== undefined && <GroupNotes step={then.step} linkToStream={linkToStream} />}
     </>
   );
 }
 
 /**
- * Draws a step's duration as a bar. The part up to its last failed attempt has the failing colour.
+ * Draws a step's duration as a bar. The part up to its last failed attempt has the failing colour,
+ * and a wait for a permit is an outline before it.
  */
 function Bar({
   line,
   stretch,
   axis,
 }: Pick<StepRowProps, "line" | "axis"> & { stretch: TimeInterval }) {
-  const [left, right] = [axis.x(stretch.startMs), axis.x(stretch.endMs)];
+  const start = axis.x(stretch.startMs);
+  const left = axis.x(workStartOf(line, stretch));
+  const right = axis.x(stretch.endMs);
   const failures = line.attempts.map(({ at }) => axis.x(Date.parse(at)));
   const crosses = failures.filter(
     (x, index) => (failures[index + 1] ?? Infinity) - x > CROSS_PIXELS,
@@ -106,6 +116,9 @@ function Bar({
   });
   return (
     <>
+      {left - start > BAR_PIXELS_MIN && (
+        <i class="stretch wait" style={{ left: `${start}px`, width: `${left - start}px` }} />
+      )}
       <i class={`stretch ${kindOfStretch(line)}`} style={upTo(right)} />
       {failures.length > 0 && <i class="stretch failing" style={upTo(failures.at(-1) ?? left)} />}
       {crosses.map((x) => (
@@ -114,6 +127,12 @@ function Bar({
       {failures.length > 0 && <i class="hidden">{failures.length} failed attempts</i>}
     </>
   );
+}
+
+/** Returns the time at which a row's wait for its permit ended, or else its start. */
+function workStartOf({ step }: StepLine, { startMs }: TimeInterval): number {
+  const { lead, permits = [] } = step?.group ?? {};
+  return lead?.startMs ?? permits[0]?.request.endMs ?? startMs;
 }
 
 function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
@@ -145,6 +164,8 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
       </button>
     );
   }
+  const outcome = step && approvalOutcomeOf(step);
+  if (outcome !== undefined) return <span class="step-words">{outcome}</span>;
   const value = step?.result ?? step?.input;
   if (value === undefined) return null;
   if (value.text === "") return value.isWhole ? null : <span class="soft">a long value</span>;
@@ -175,7 +196,7 @@ export function stepTimeInterval(
 
 function kindOfStretch({ state, step }: StepLine): string {
   if (state === "failed" || state === "failing") return state;
-  if (step?.kind === "call") return "call";
+  if (step?.kind === "call" || (step?.kind === "permit" && state === "succeeded")) return "call";
   if (step?.kind === "input" || step?.kind === "output") return "edge";
   return step?.works === true ? "work" : "wait";
 }

@@ -8,7 +8,9 @@ import { VirtualRows } from "../../parts/rows.tsx";
 import { useSize } from "../../parts/size.ts";
 import { formatTime, now } from "../../parts/time.tsx";
 import type { StepLine } from "./lines.ts";
+import { hasNotes } from "./step-group.tsx";
 import { StepRow, stepTimeInterval } from "./step-row.tsx";
+import type { StreamLinker } from "./stream-link.tsx";
 import { type TimeCursor, TimeCursorHandle } from "./time-line.tsx";
 import { TimeAxisLabels } from "./time-marks.tsx";
 
@@ -27,6 +29,7 @@ interface StepTableProps {
   readonly exampleId: string | undefined;
   readonly usual: HandlerStepStats | null | undefined;
   readonly travel: TimeCursor;
+  readonly linkToStream: StreamLinker;
   readonly onShown: (from: number, linkTo: number) => void;
 }
 
@@ -70,13 +73,15 @@ export function StepTable(props: StepTableProps) {
       <span class="number">Took</span>
     </>
   );
-  const shared = { axis, unfold, nowMs, atMs, lineX };
+  const shared = { axis, unfold, nowMs, atMs, lineX, linkToStream: props.linkToStream };
+  const isNoted = useMemo(() => lines.some(({ step }) => step && hasNotes(step)), [lines]);
+  const height = isNoted ? 54 : lines.length > TALL_LINES_MAX ? 28 : 36;
   return (
     <VirtualRows
       label="Steps"
-      class={`run-steps ${atMs === undefined ? "" : "travels"}`}
+      class={`run-steps ${atMs === undefined ? "" : "travels"} ${isNoted ? "noted" : ""}`}
       rows={lines}
-      height={lines.length > TALL_LINES_MAX ? 28 : 36}
+      height={height}
       headHeight={34}
       style={{ "--names": `${namePixels(lines)}px` }}
       head={head}

@@ -4,27 +4,23 @@ import { qualifyStreamName } from "#core/journal/called-stream";
 import { getService } from "../../api/services.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
+import type { Step } from "../../model/step.ts";
 
-interface StreamLinkProps {
-  /** The stream's name as the handler wrote it. */
-  readonly stream: string;
-  readonly caller: TargetView | undefined;
-}
+/** Returns the link to a stream, from its name as the handler wrote it. */
+export type StreamLinker = (stream: string) => string;
 
 /**
- * Links to a stream that a step wrote to. The stream's full name may include the writer's scope.
- * The journal does not say whether it does, so this reads the service's `stet.scope` metadata.
+ * Links to the streams that a run uses. A stream's full name may include the run's scope. The
+ * journal does not say whether it does, so this reads the service's `stet.scope` metadata.
  */
-export function StreamLink({ stream, caller }: StreamLinkProps) {
-  const { service = "", scope = null } = caller ?? {};
-  const { state } = useResource(`${service} ${scope}`, async (signal) =>
-    scope === null ? undefined : scopeMetadataOf(await getService(service, signal)),
+export function useStreamLinker(
+  { service, scope }: TargetView,
+  steps: readonly Step[],
+): StreamLinker {
+  const isNeeded = scope !== null && steps.some(({ called }) => called?.service === "stet.streams");
+  const { state } = useResource(`${service} ${isNeeded}`, async (signal) =>
+    isNeeded ? scopeMetadataOf(await getService(service, signal)) : undefined,
   );
-  return (
-    <p>
-      <a href={linkTo(["streams", qualifyStreamName(stream, scope, state.value.value)])}>
-        Open the stream
-      </a>
-    </p>
-  );
+  const rule = state.value.value;
+  return (stream) => linkTo(["streams", qualifyStreamName(stream, scope, rule)]);
 }

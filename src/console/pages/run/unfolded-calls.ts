@@ -1,12 +1,13 @@
 import { useSignal } from "@preact/signals";
 import { getJournal } from "../../api/run.ts";
+import { groupSteps } from "../../model/step-groups.ts";
 import { buildStepLines, type StepLine } from "./lines.ts";
 
 /**
  * Tracks which calls are expanded in the step table. `unfolded` maps each callee's id to the rows
  * of its steps.
  */
-export function useUnfoldedCalls() {
+export function useUnfoldedCalls(isRaw: boolean) {
   const unfolded = useSignal<ReadonlyMap<string, readonly StepLine[]>>(new Map());
   const idOf = (line: StepLine | undefined): string => line?.step?.calledId ?? "";
   return {
@@ -15,7 +16,8 @@ export function useUnfoldedCalls() {
     async unfold(line: StepLine | undefined): Promise<void> {
       const runId = idOf(line);
       if (line === undefined || runId === "") return;
-      const { steps, attempts } = await getJournal(runId);
+      const { steps: recorded, attempts } = await getJournal(runId);
+      const steps = isRaw ? recorded : groupSteps(recorded, line.step?.called);
       const depth = line.depth + 1;
       const nothing = { waits: [], next: [], words: "", onlyFailed: false };
       const lines = buildStepLines({ runId, depth, steps, attempts, ...nothing });

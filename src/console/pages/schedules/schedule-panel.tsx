@@ -7,6 +7,7 @@ import { toggle } from "../../frame/toggle.ts";
 import { counted, escapeInvisible, oneLine, shortenIds } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { JsonEditor } from "../../parts/json-editor.tsx";
+import { InScope } from "../../parts/scope-link.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago, Time } from "../../parts/time.tsx";
@@ -44,7 +45,7 @@ export function SchedulePanel({ name, onChange }: PanelProps) {
         <dt>Calls</dt>
         <dd class="users">
           {escapeInvisible(value.definition.call)}
-          {value.definition.scope && ` in ${value.definition.scope}`}
+          {value.definition.scope && <InScope scope={value.definition.scope} />}
         </dd>
         <dt>When</dt>
         <dd class="users">{escapeInvisible(value.when)}</dd>

@@ -13,6 +13,7 @@ import {
 } from "../../model/format.ts";
 import type { DisplayedStream } from "../../model/stream-text.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
+import { InScope } from "../../parts/scope-link.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
 
@@ -44,6 +45,7 @@ export function StreamPanel({ stream, close, onDeleted }: StreamPanelProps) {
       <header>
         <h2 class="users" title={escapeInvisible(stream)}>
           {escapeInvisible(truncateMiddle(stream, TITLE_CHARACTERS))}
+          {value?.scope && <InScope scope={value.scope} />}
         </h2>
         <button type="button" onClick={close}>
           Hide <kbd>Esc</kbd>

@@ -104,17 +104,24 @@ export function StreamsPage() {
   );
 }
 
-function StreamRow({ stream, state, messages, bytes }: ListedStream) {
+function StreamRow(listed: ListedStream) {
+  const { stream, bytes } = listed;
   return (
     <>
       <span class="users" title={escapeInvisible(stream)}>
         <b>{escapeInvisible(truncateMiddle(stream, NAME_CHARACTERS))}</b>
       </span>
-      <span>
-        <StateIcon state={MARKS[state]} label="" /> {state}
-        <span class="soft">, {counted(messages, "message")}</span>
-      </span>
+      <StreamState {...listed} />
       <span class="number soft">{formatBytes(bytes)}</span>
     </>
+  );
+}
+
+export function StreamState({ state, messages }: ListedStream) {
+  return (
+    <span>
+      <StateIcon state={MARKS[state]} label="" /> {state}
+      <span class="soft">, {counted(messages, "message")}</span>
+    </span>
   );
 }

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { NodeProcess } from "../../../fixtures/node-process.ts";
+import { type Command, NodeProcess } from "../../../fixtures/node-process.ts";
 import { NIGHT_SERVICES, trialOf } from "./night-services.ts";
 import { serveShop } from "./services.ts";
 
@@ -23,9 +23,12 @@ export class Night {
     ({ admin: this.admin, ingress: this.ingress } = node);
   }
 
-  static async open(): Promise<Night> {
+  /** @param variables further variables of the node's process */
+  static async open(variables: Readonly<Record<string, string>> = {}): Promise<Night> {
     const settings = { AUDIT__ENABLE: "true" };
-    const night = new Night(await NodeProcess.start({ name: "night", settings }));
+    const assignments = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
+    const wrap = (command: Command): Command => ["env", ...assignments, ...command];
+    const night = new Night(await NodeProcess.start({ name: "night", settings, wrap }));
     try {
       await night.deploy(undefined);
       await night.deploy(NIGHT_SERVICES);
