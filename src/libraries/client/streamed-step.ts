@@ -72,8 +72,8 @@ export function* streamedStep<Message, T>(
 }
 
 /**
- * Returns a signal that aborts with the attempt, or by `abort`. The SDK's own is not enough: it does
- * not abort a cancelled step, and the handler may keep running for a long time.
+ * Returns a signal that aborts with the attempt, or by `abort`. The SDK's own is not enough: it
+ * does not abort a cancelled step, and the handler may keep running for a long time.
  */
 export function stepSignal(context: StreamContext) {
   const ending = new AbortController();

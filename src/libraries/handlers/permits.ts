@@ -26,7 +26,7 @@ type BudgetJson = Omit<Budget, "resetsAt"> & { readonly resets_at: string };
 /** A limit has refused a step. If the handler does not catch this, its caller gets a 429. */
 export class LimitError extends TerminalError {
   override name = "LimitError";
-  /** The budget that is spent. It is undefined if the step has waited too long, or too many wait. */
+  /** The budget that is spent. It is undefined for a refusal by `maxWait` or `maxWaiting`. */
   readonly budget: Budget | undefined;
 
   /** @param tenant the scope of the call, whose caller may get the message and the metadata */
@@ -90,8 +90,8 @@ export function* withPermit<T>(
 }
 
 /**
- * An amount that cannot be read becomes null. The permit then keeps its cost, and Stet reports that.
- * Throwing would lose a result that is paid for.
+ * An amount that cannot be read becomes null. The permit then keeps its cost, and Stet reports
+ * that. Throwing would lose a result that is paid for.
  */
 function readUsed(context: Context, { units }: SelectedLimit, read: () => object): object {
   let amounts: Record<string, unknown> = {};
@@ -117,7 +117,7 @@ function budgetOf({ resets_at: resetsAt, ...others }: BudgetJson): Budget {
   return { ...others, resetsAt };
 }
 
-/** Each key stays one part of the path, so a slash in a user's text cannot select other counters. */
+/** Each key stays one part of the path, so a slash in it cannot select other counters. */
 function pathOf(context: Context, limit: SelectedLimit): string {
   requirePublished(limit);
   const keys = keysOf(limit, () => context.request().scope ?? "");

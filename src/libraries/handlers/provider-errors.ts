@@ -1,7 +1,7 @@
-/** Recognises a provider's 429 in the errors of the AI SDK, and of OpenAI's and Anthropic's clients. */
+/** Recognises a provider's 429 in the errors of the AI SDK, of OpenAI and of Anthropic. */
 import { RetryableError, TerminalError } from "@restatedev/restate-sdk/fetch";
 
-/** The word on which declared limits back off. A user's text is unlikely to have it, unlike "429". */
+/** The word on which declared limits back off. Unlike "429", it is rare in users' texts. */
 export const PROVIDER_BUSY = "PROVIDER_BUSY";
 
 const CAUSES_MAX = 8;

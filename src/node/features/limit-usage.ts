@@ -1,6 +1,6 @@
 import { sleep } from "#async/sleep";
 import { errorMessage } from "#base/error-message";
-import type { BudgetSource } from "#core/model/flow/budget-status";
+import type { BudgetSource } from "#runtime/calls/budget-source";
 import { builtInBudgetCalls } from "#runtime/invoker/index";
 import {
   BudgetReader,

@@ -1,7 +1,6 @@
 /** The state of one budget, as queries and refusals report it. */
 import { formatRfc3339 } from "../encoding/format-time.ts";
 import type { Budget } from "./flow.ts";
-import type { LimitScopes } from "./limit-scopes.ts";
 
 /** The metadata key under which a refusal describes the budget that is spent, as JSON text. */
 export const BUDGET_METADATA_KEY = "budget";
@@ -18,13 +17,6 @@ export interface BudgetStatus {
 }
 
 export type BudgetJson = Omit<BudgetStatus, "resetsAtMs"> & { readonly resets_at: string };
-
-/** A node provides this to the ingress and the invoker, which answer queries of budgets. */
-export interface BudgetSource {
-  /** Returns the budgets of all levels of a path. */
-  read(path: string): Promise<readonly BudgetJson[]>;
-  limitScopes(): LimitScopes;
-}
 
 export function toBudgetJson(budget: BudgetStatus): BudgetJson {
   const { level, unit, amount, left, per, resetsAtMs } = budget;

@@ -1,9 +1,10 @@
 /** Answers a handler's calls of `stet.limits/budgets`. */
 import { errorMessage } from "#base/error-message";
 import { encodeJson } from "#base/json-bytes";
-import type { BudgetJson, BudgetSource } from "#core/model/flow/budget-status";
+import type { BudgetJson } from "#core/model/flow/budget-status";
 import type { LimitScopes } from "#core/model/flow/limit-scopes";
 import { LIMITS_SERVICE } from "#core/model/index";
+import type { BudgetSource } from "#runtime/calls/budget-source";
 import type { BuiltInCallParser, BuiltInCallResult } from "../execution/call-resolver.ts";
 import { readBudgetsRequest } from "./permit-request.ts";
 
