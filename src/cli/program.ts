@@ -1,6 +1,6 @@
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import type { WorkerAssignment } from "#node/supervisor/worker";
-import { createAdminCommands } from "./admin/admin-commands.ts";
+import { ADMIN_COMMANDS } from "./admin/admin-commands.ts";
 import { escapeNegatedWords } from "./admin/invocations/negated-words.ts";
 import { type OperatorEnvironment, Program } from "./command.ts";
 import { completionsCommands } from "./completions.ts";
@@ -10,7 +10,7 @@ import { layOutHelp } from "./help/help.ts";
 import { addUsageSuggestion } from "./mistakes.ts";
 import { createNewCommand, type NewCommandArguments } from "./new-command.ts";
 import { expandAbbreviations } from "./operator/abbreviations.ts";
-import { createOperatorCommands } from "./operator/operator-commands.ts";
+import { OPERATOR_COMMANDS } from "./operator/operator-commands.ts";
 import { type ExitCode, OperatorError } from "./operator/operator-error.ts";
 import { SERVER_FLAGS } from "./server-flags.ts";
 import { createTestServerCommand, type TestServerArguments } from "./test-server-command.ts";
@@ -46,8 +46,8 @@ export interface ProgramOptions {
 
 /**
  * Builds the `stet` command. Nothing heavy loads before a command runs.
- * @param firstWord the first argument. If it names a command such as `server`, the commands that
- *   call a cluster are not built.
+ * @param firstWord the first argument. If it is the full name of a command, the other commands that
+ *   call a cluster are not built, since that takes longer than most commands do.
  */
 export function createProgram(options: ProgramOptions, firstWord?: string): Command {
   const program = new Program("stet", options.operators)
@@ -64,8 +64,9 @@ export function createProgram(options: ProgramOptions, firstWord?: string): Comm
   program.addCommand(createConnectCommand(options.connect));
   program.addCommand(createTestServerCommand(options.serveTests));
   if (!program.commands.some((command) => command.name() === firstWord)) {
-    for (const command of createAdminCommands()) program.addCommand(command);
-    for (const command of createOperatorCommands()) program.addCommand(command);
+    const all = Object.entries({ ...ADMIN_COMMANDS, ...OPERATOR_COMMANDS });
+    const named = all.filter(([name]) => name === firstWord);
+    for (const [, create] of named.length > 0 ? named : all) program.addCommand(create());
     program.addCommand(completionsCommands());
   }
   layOutHelp(program, (text) => options.operators.terminal.print(text));

@@ -11,7 +11,7 @@ import { RESTATE_ROUTES } from "#api/ingress/http/restate-routes";
 import { CLUSTER_ERROR_CODES } from "#base/cluster-error";
 import type { Operation } from "#base/operation";
 import type { NodeRpcService } from "#base/service-table";
-import { createOperatorCommands } from "#cli/operator/operator-commands";
+import { OPERATOR_COMMANDS } from "#cli/operator/operator-commands";
 import { SERVER_FLAGS } from "#cli/server-flags";
 import { ERRORS } from "#core/errors/index";
 import { ALL_API_OPERATIONS } from "#node/ports/operations";
@@ -61,7 +61,7 @@ function printSurface(): string {
     ),
     section(
       "commands for operators",
-      createOperatorCommands().flatMap((command) => linesOf(command, "")),
+      Object.values(OPERATOR_COMMANDS).flatMap((create) => linesOf(create(), "")),
     ),
     section("codes of errors", Object.keys(ERRORS)),
     section("codes of cluster errors", CLUSTER_ERROR_CODES),

@@ -17,9 +17,9 @@ import { resumeClusterCommand } from "./commands/release-cluster.ts";
 import { snapshotsCommands } from "./commands/snapshots.ts";
 import { unsafeRecoverCommand } from "./commands/unsafe-recover.ts";
 
-/** Creates all operator commands. This is cheap: nothing connects until a command runs. */
-export function createOperatorCommands(): Command[] {
-  return [
+/** The operator commands, by name. Nothing connects until a command runs. */
+export const OPERATOR_COMMANDS: Readonly<Record<string, () => Command>> = {
+  cluster: () =>
     commandGroup("cluster", "create a cluster, check its state", [
       provisionCommand(),
       clusterStatusCommand(),
@@ -27,7 +27,8 @@ export function createOperatorCommands(): Command[] {
       resumeClusterCommand(),
       finishUpgradeCommand(),
     ]),
-    nodesCommands(),
+  nodes: nodesCommands,
+  partitions: () =>
     commandGroup("partitions", "the partitions: replicas, placement, leaders", [
       listPartitionsCommand(),
       placementCommands(),
@@ -35,12 +36,11 @@ export function createOperatorCommands(): Command[] {
       verifyPartitionsCommand(),
       unsafeRecoverCommand(),
     ]),
-    logsCommands(),
-    metadataCommands(),
-    backupCommands(),
-    snapshotsCommands(),
-    configCommands(),
-    contractsCommands(),
-    keysCommands(),
-  ];
-}
+  logs: logsCommands,
+  metadata: metadataCommands,
+  backup: backupCommands,
+  snapshots: snapshotsCommands,
+  config: configCommands,
+  contracts: contractsCommands,
+  keys: keysCommands,
+};

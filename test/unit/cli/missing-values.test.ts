@@ -15,7 +15,7 @@ import {
 
 /** Runs words as a shell passes them, with the empty ones of unset variables. */
 async function runWords(words: readonly string[], options: FakeOptions) {
-  const { program, exitCode, noted } = createTestProgram(options);
+  const { program, exitCode, noted } = createTestProgram(options, words[0]);
   await runProgram(program, [...words]);
   return { exitCode: exitCode(), noted: noted.join("\n") };
 }

@@ -45,8 +45,9 @@ export function refuse(code: string, message: string): never {
 
 /** Runs a command line against the fake cluster. */
 export async function runCommand(words: string, options: FakeOptions = {}): Promise<Outcome> {
-  const test = createTestProgram(options);
-  const exitCode = await runProgram(test.program, words.split(" ").filter(Boolean));
+  const typed = words.split(" ").filter(Boolean);
+  const test = createTestProgram(options, typed[0]);
+  const exitCode = await runProgram(test.program, typed);
   const { printed, noted, calls, pausesMs } = test;
   return {
     exitCode: exitCode ?? test.exitCode(),
@@ -57,7 +58,7 @@ export async function runCommand(words: string, options: FakeOptions = {}): Prom
   };
 }
 
-export function createTestProgram(options: FakeOptions) {
+export function createTestProgram(options: FakeOptions, firstWord?: string) {
   const printed: string[] = [];
   const noted: string[] = [];
   const calls: Call[] = [];
@@ -111,15 +112,18 @@ export function createTestProgram(options: FakeOptions) {
       forget: () => undefined,
     }),
   };
-  const program: Command = createProgram({
-    version: "1.2.3",
-    connect: async () => undefined,
-    develop: async () => undefined,
-    create: async () => undefined,
-    serveTests: async () => undefined,
-    runServer: async () => undefined,
-    operators,
-  });
+  const program: Command = createProgram(
+    {
+      version: "1.2.3",
+      connect: async () => undefined,
+      develop: async () => undefined,
+      create: async () => undefined,
+      serveTests: async () => undefined,
+      runServer: async () => undefined,
+      operators,
+    },
+    firstWord,
+  );
   redirect(program, (text) => noted.push(text));
   return { program, printed, noted, calls, pausesMs, exitCode: () => exitCode };
 }
