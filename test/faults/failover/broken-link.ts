@@ -7,6 +7,7 @@ import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
 import { keyIn } from "./keys.ts";
 import { createNetwork, enterNamespaces } from "./network.ts";
+import { backOff } from "../../fixtures/back-off.ts";
 
 const NODES = 3;
 const PARTITIONS = 12;
@@ -81,7 +82,8 @@ async function callAll({ nodes }: TestCluster, expected: number): Promise<readon
 
 /** What each node says, once only these tell of the broken link, or after too long. */
 async function problemsWhenTold(cluster: TestCluster, troubled: readonly number[]) {
-  const giveUpAtMs = performance.now() + PATIENCE_MS;
+  const startedMs = performance.now();
+  const giveUpAtMs = startedMs + PATIENCE_MS;
   for (;;) {
     const said = await Promise.all(cluster.nodes.map((_, node) => problemsOf(cluster, node)));
     const isTold = said.every(
@@ -89,6 +91,7 @@ async function problemsWhenTold(cluster: TestCluster, troubled: readonly number[
     );
     if (isTold || performance.now() > giveUpAtMs) return said;
     await sleep(LOOK_MS);
+    await backOff(startedMs);
   }
 }
 

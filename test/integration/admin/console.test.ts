@@ -1,7 +1,6 @@
 // What the console is told, by a real node with handlers of the SDK.
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
-import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
@@ -15,6 +14,7 @@ import type {
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { listenToChanges } from "./change-listener.ts";
+import { until } from "#fixtures/back-off";
 
 const shop = restate.service({
   name: "Shop",
@@ -115,12 +115,11 @@ async function send(path: string, input?: unknown): Promise<string> {
 }
 
 /** Looks at an invocation until it is in a state. */
-async function view(id: string, state: string): Promise<InvocationView> {
-  for (;;) {
+function view(id: string, state: string): Promise<InvocationView> {
+  return until(async () => {
     const { json } = await api("GET", `/stet/invocations/${id}`);
-    if (json.state === state) return json;
-    await sleep(20);
-  }
+    return json.state === state && json;
+  });
 }
 
 const sentenceOf = ({ sentence }: InvocationView) => sentence.map(({ text }) => text).join("");
@@ -537,7 +536,7 @@ describe("lists", () => {
     };
     await find("waits:call");
     const id = await send("Front/call/send");
-    while (!(await find("waits:call")).includes(id)) await sleep(20);
+    await until(async () => (await find("waits:call")).includes(id));
     expect(await find("waits:timer")).not.toContain(id);
   });
 
@@ -547,15 +546,11 @@ describe("lists", () => {
     await view(first, "succeeded");
     const second = await send("Shop/halve/send", 8);
     await view(second, "succeeded");
-    const usualOf = async (id: string): Promise<InvocationView["usual"]> => {
-      for (;;) {
-        const { usual } = (await api("GET", `/stet/invocations/${id}`)).json as InvocationView;
-        // Left out while the index is busy.
-        if (usual !== undefined) return usual;
-      }
-    };
+    // The field is left out while the index is busy.
+    const usualOf = (id: string): Promise<InvocationView["usual"]> =>
+      until(async () => (await api("GET", `/stet/invocations/${id}`)).json.usual);
     // What is known of a handler may be a second old.
-    while ((await usualOf(first))?.latest !== second) await sleep(50);
+    await until(async () => (await usualOf(first))?.latest === second);
     expect(await usualOf(second)).toEqual({ median_ms: expect.any(Number), latest: first });
     expect(await usualOf(await send("Shop/refuse/send"))).toBeNull();
   });

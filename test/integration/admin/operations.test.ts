@@ -1,6 +1,5 @@
 // Operations on many invocations, on a node whose invocations are in every state.
 import { createServer, type Http2Server } from "node:http2";
-import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { BulkOperationPreview, BulkOperationStatus } from "#core/api-types/bulk";
@@ -8,6 +7,7 @@ import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
+import { until } from "#fixtures/back-off";
 
 const JSON_TYPE = { "content-type": "application/json" };
 const HOUR = { initialInterval: 3_600_000 };
@@ -96,15 +96,6 @@ async function statesOf(ids: readonly string[]): Promise<readonly (string | unde
   });
   const { rows } = (await response.json()) as { rows: { id: string; status: string }[] };
   return ids.map((id) => rows.find((row) => row.id === id)?.status);
-}
-
-async function until<Value>(find: () => Promise<Value | undefined>): Promise<Value> {
-  for (let i = 0; i < 600; i++) {
-    const found = await find();
-    if (found !== undefined) return found;
-    await sleep(50);
-  }
-  throw new Error("it did not come true within half a minute");
 }
 
 /** Waits for the end of an operation. */

@@ -3,13 +3,13 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer, type Http2Server } from "node:http2";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { runBuilt } from "#fixtures/run-built";
+import { until } from "#fixtures/back-off";
 
 interface Seen {
   readonly due: string | undefined;
@@ -74,14 +74,6 @@ async function schedules(...words: readonly string[]) {
   const env = { RESTATE_ADMIN_URL: node.admin };
   const { exitCode, stdout, stderr } = await runBuilt(["schedules", ...words], { env });
   return { code: exitCode, said: exitCode === 0 ? stdout : stderr };
-}
-
-async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
-  for (let i = 0; i < 600; i++) {
-    if (await isTrue()) return;
-    await sleep(50);
-  }
-  throw new Error("it did not come true within half a minute");
 }
 
 test("a schedule calls once for each due time, also over a kill", async () => {

@@ -14,6 +14,7 @@ import { chat } from "#fixtures/chat-service";
 import { NodeProcess } from "#fixtures/node-process";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { describeStreams, tailAcrossRestart } from "./stream-cases.ts";
+import { eventually } from "#fixtures/eventually";
 
 /** The steps that have run, and the awakeables that were made. */
 const done: string[] = [];
@@ -95,8 +96,6 @@ afterAll(async () => {
 });
 
 const stet = (words: string) => runCommand(words, { variables: { RESTATE_ADMIN_URL: node.admin } });
-const eventually = <T>(check: () => Promise<T> | T) => vi.waitFor(check, { timeout: 60_000 });
-
 async function json<T = { readonly id: string }>(words: string): Promise<T> {
   const { exitCode, printed, noted } = await stet(`${words} --json`);
   expect(exitCode, `${printed}${noted}`).toBe(0);

@@ -5,7 +5,6 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
@@ -13,6 +12,7 @@ import { outputOf } from "#fixtures/run-built";
 import { ingest } from "#libraries/client/index";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices, waiting } from "./services.ts";
+import { until } from "#fixtures/back-off";
 
 const NODES = 3;
 const SCOPES = {
@@ -67,10 +67,6 @@ function stet(...parameters: string[]): Promise<string> {
 }
 
 const inScope = (scope: string, path: string) => `restate/scope/${scope}/call/${path}`;
-
-async function until(isMet: () => Promise<boolean>): Promise<void> {
-  while (!(await isMet())) await sleep(50);
-}
 
 test("calls of scopes work as others, with a new key as well", async () => {
   await until(async () => (await stet("keys", "list")).includes("is encrypted, under"));

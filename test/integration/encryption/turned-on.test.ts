@@ -4,13 +4,13 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
 import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices } from "./services.ts";
+import { until } from "#fixtures/back-off";
 
 const RELEASED = new URL(
   "../../simulation/stored-data/fixtures/v3/directory.json.gz",
@@ -62,7 +62,7 @@ async function restart(settings: Readonly<Record<string, string>>): Promise<void
 }
 
 async function untilKeys(text: string): Promise<void> {
-  while (!(await stet("keys", "list")).includes(text)) await sleep(100);
+  await until(async () => (await stet("keys", "list")).includes(text));
 }
 
 const read = async () => (await callNode(node, "Vault/old/read")).answer;
@@ -97,7 +97,7 @@ test("a new master key takes over, be it in a file or a key service", async () =
     ENCRYPTION__PREVIOUS_MASTER_KEY_FILE: keyFile,
   });
   expect(await read()).toBe(`${SECRET}-state`);
-  while ((await stet("keys", "list")) === before) await sleep(100);
+  await until(async () => (await stet("keys", "list")) !== before);
   await restart({ ENCRYPTION__MASTER_KEY_FILE: next });
   expect(await read()).toBe(`${SECRET}-state`);
 

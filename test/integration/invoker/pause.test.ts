@@ -5,6 +5,7 @@ import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
+import { until } from "#fixtures/back-off";
 
 /** Steps that have begun, and what ends them. */
 const begun: string[] = [];
@@ -82,10 +83,6 @@ async function start(handler: string, order: string): Promise<string> {
     body: JSON.stringify(order),
   });
   return ((await response.json()) as { readonly invocationId: string }).invocationId;
-}
-
-async function until(isMet: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await isMet())) await sleep(10);
 }
 
 async function statusOf(id: string): Promise<string | undefined> {

@@ -17,6 +17,7 @@ import {
   type TestNode,
   totals,
 } from "./snapshot-nodes.ts";
+import { until } from "#fixtures/back-off";
 
 const lab = SnapshotLab.use();
 /** What `lab.work` had done, written by the release of format 2. */
@@ -204,13 +205,10 @@ test("a cluster restored paused can be looked at, runs nothing, and goes on when
 
   expect(await ask(node, "cluster.release")).toEqual({ wasPaused: true });
 
-  while ((await post(`${node.addresses.ingress}Tally/a/add`, 0)).status !== 200) {
-    // The release is on its way.
-  }
+  await until(async () => (await post(`${node.addresses.ingress}Tally/a/add`, 0)).status === 200);
   expect(await totals(node)).toEqual(TOTALS);
-  while ((await call(node, "Tally/later/add", 0)) !== 100) {
-    // Its time had come long ago.
-  }
+  // Its time had come long ago.
+  await until(async () => (await call(node, "Tally/later/add", 0)) === 100);
   expect(node.conditions.list()).toEqual([]);
   expect(await ask(node, "cluster.release")).toEqual({ wasPaused: false });
 });

@@ -14,6 +14,7 @@ import { systemWorld } from "#node/system-world";
 import type { NodeWorld } from "#node/world";
 import { loadConfiguration } from "#platform/config/index";
 import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
+import { until } from "#fixtures/back-off";
 
 /** A snapshot as operators see it. */
 export interface Row {
@@ -159,9 +160,7 @@ export class SnapshotLab {
     await post(`${node.addresses.admin}deployments`, { uri: this.services });
     for (const [i, key] of KEYS.entries()) await call(node, `Tally/${key}/add`, i + 1);
     await call(node, "Worker/wait/send", "waiting");
-    while ((await call(node, "Tally/waiting/remembered")) === null) {
-      // The handler has not stored it yet.
-    }
+    await until(async () => (await call(node, "Tally/waiting/remembered")) !== null);
     await call(node, `Tally/later/add/send?delay=${LATER_MS}ms`, 100);
   }
 }

@@ -5,6 +5,7 @@ import { delimiter, join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { backOff } from "#fixtures/back-off";
 
 /** A command, and a part of what it prints. */
 export interface ShownCommand {
@@ -49,7 +50,8 @@ export async function runCommand(
     .replace(/^curl /, "curl --silent --show-error --max-time 50 ");
   const path = [join(ROOT, "node_modules", ".bin"), process.env["PATH"]].join(delimiter);
   const env = { ...process.env, PATH: path, RESTATE_ADMIN_URL: admin };
-  const giveUpAtMs = performance.now() + RESULT_TIMEOUT_MS;
+  const startedMs = performance.now();
+  const giveUpAtMs = startedMs + RESULT_TIMEOUT_MS;
   // What runs in the background is done a moment later; only looking may be repeated.
   const isLook = /^curl \S+$/.test(command);
   for (;;) {
@@ -59,5 +61,6 @@ export async function runCommand(
       throw new Error(`${command}\nprints   ${stdout}\ninstead of ${expected}`);
     }
     await sleep(LOOK_MS);
+    await backOff(startedMs);
   }
 }
