@@ -48,13 +48,6 @@ const LONG_FILES: readonly string[] = [
   "snapshots/restore",
   "encryption/scope-keys",
   "streams/protocol-one-node",
-  // These are shorter, but they need processes of their own, and would come after all others.
-  "outbox/ssl-modes",
-  "deployments/grpc-deployment",
-  "machine/other-systems",
-  "listener/http-server",
-  "admin/new-setting",
-  "ingress/http1-reading",
 ].map((name) => `test/integration/${name}.test.ts`);
 
 /** The files of `make test` and `make simulation` that take five seconds or more, longest first. */
@@ -74,6 +67,9 @@ const LONG_UNIT_FILES: readonly string[] = [
 /**
  * Starts long files first, so that no part ends with one of them alone. In a fresh checkout vitest
  * knows no durations and goes by size, and the longest files are among the smallest.
+ *
+ * Files that need a process of their own come before all others. Later, each of them would end a
+ * shared worker, and its successor would have to load and optimize all sources again.
  */
 export class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -82,6 +78,9 @@ export class LongFirst extends BaseSequencer {
       const rank = long.findIndex((path) => moduleId.endsWith(path));
       return rank < 0 ? long.length : rank;
     };
-    return (await super.sort(files)).toSorted((left, right) => rankOf(left) - rankOf(right));
+    const isApart = ({ project }: TestSpecification) => Number(project.name.endsWith("-apart"));
+    return (await super.sort(files)).toSorted(
+      (left, right) => isApart(right) - isApart(left) || rankOf(left) - rankOf(right),
+    );
   }
 }

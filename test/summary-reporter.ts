@@ -1,6 +1,14 @@
 import process from "node:process";
 import type { Reporter, SerializedError, TestCase, TestModule } from "vitest/node";
 
+declare module "vitest" {
+  /** What `integration/setup.ts` notes about a file. */
+  interface TaskMeta {
+    cpuSeconds?: number;
+    leftRunning?: readonly string[];
+  }
+}
+
 const REASON_MAX = 300;
 const LOG_MAX = 600;
 /** Quicker files are not worth a look. */
@@ -8,7 +16,8 @@ const SLOW_SECONDS_MIN = 5;
 
 /**
  * Ends every run with a line for each failure and one plain line, `N passed, N failed`, for people
- * and for `.ci/run`. Slow files come before them.
+ * and for `.ci/run`. Before them come slow files, and files that have left something running,
+ * which costs a new worker.
  *
  * A file that does not load and an error outside of any test count as one failure each; a skipped
  * test counts as neither and is named if there is one.
@@ -34,7 +43,11 @@ export class SummaryReporter implements Reporter {
     const skipped = count.skipped === 0 ? "" : `, ${count.skipped} skipped`;
     // After the other reporters, whose last lines are written in this turn.
     process.once("exit", () => {
-      const lines = [...modules.flatMap(slowLineOf), ...failures].join("");
+      const lines = [
+        ...modules.flatMap(leftLineOf),
+        ...modules.flatMap(slowLineOf),
+        ...failures,
+      ].join("");
       process.stdout.write(`${lines}${count.passed} passed, ${count.failed} failed${skipped}\n`);
     });
   }
@@ -42,7 +55,16 @@ export class SummaryReporter implements Reporter {
 
 function slowLineOf(module: TestModule): string[] {
   const seconds = Math.round(module.diagnostic().duration / 1_000);
-  return seconds < SLOW_SECONDS_MIN ? [] : [`SLOW ${seconds} s ${module.relativeModuleId}\n`];
+  if (seconds < SLOW_SECONDS_MIN) return [];
+  const { cpuSeconds } = module.meta();
+  const cpu = cpuSeconds === undefined ? "" : `, with ${cpuSeconds.toFixed(1)} s of CPU time`;
+  return [`SLOW ${seconds} s ${module.relativeModuleId}${cpu}\n`];
+}
+
+function leftLineOf(module: TestModule): string[] {
+  const { leftRunning } = module.meta();
+  if (leftRunning === undefined) return [];
+  return [`LEFT RUNNING ${module.relativeModuleId}: ${leftRunning.join(", ")}\n`];
 }
 
 function nameOf(test: TestCase): string {

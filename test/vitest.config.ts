@@ -125,6 +125,7 @@ function integrationProjects(choice: string | undefined) {
       include: alone,
       ...withoutVite,
       maxWorkers: 1,
+      isolate: false,
       sequence: { groupOrder: 1 },
     },
   ].map((project) => ({
