@@ -2,12 +2,12 @@
 // Needs the built server; prints a line of JSON for each way to break the link.
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { backOff } from "../../fixtures/back-off.ts";
 import { explainUsage } from "../../fixtures/usage-error.ts";
 import { Client } from "./client.ts";
 import { TestCluster } from "./cluster.ts";
 import { keyIn } from "./keys.ts";
 import { createNetwork, enterNamespaces } from "./network.ts";
-import { backOff } from "../../fixtures/back-off.ts";
 
 const NODES = 3;
 const PARTITIONS = 12;

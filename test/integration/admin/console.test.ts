@@ -11,10 +11,10 @@ import type {
   ObjectList,
   ObjectView,
 } from "#core/api-types/views";
+import { until } from "#fixtures/back-off";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { listenToChanges } from "./change-listener.ts";
-import { until } from "#fixtures/back-off";
 
 const shop = restate.service({
   name: "Shop",

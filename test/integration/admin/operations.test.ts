@@ -4,10 +4,10 @@ import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { BulkOperationPreview, BulkOperationStatus } from "#core/api-types/bulk";
 import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
+import { until } from "#fixtures/back-off";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
-import { until } from "#fixtures/back-off";
 
 const JSON_TYPE = { "content-type": "application/json" };
 const HOUR = { initialInterval: 3_600_000 };

@@ -5,11 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { until } from "#fixtures/back-off";
 import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { runBuilt } from "#fixtures/run-built";
-import { until } from "#fixtures/back-off";
 
 interface Seen {
   readonly due: string | undefined;

@@ -11,10 +11,10 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { InvocationList } from "#core/api-types/lists";
 import type { CriticalPathStep, HandlerStepStats, StateHistory } from "#core/api-types/views";
 import { chat } from "#fixtures/chat-service";
+import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { describeStreams, tailAcrossRestart } from "./stream-cases.ts";
-import { eventually } from "#fixtures/eventually";
 
 /** The steps that have run, and the awakeables that were made. */
 const done: string[] = [];

@@ -6,13 +6,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { until } from "#fixtures/back-off";
 import { findServerPorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
 import { ingest } from "#libraries/client/index";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices, waiting } from "./services.ts";
-import { until } from "#fixtures/back-off";
 
 const NODES = 3;
 const SCOPES = {

@@ -5,12 +5,12 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { until } from "#fixtures/back-off";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
 import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
 import { callNode, filesWith, queryNode, sendAdmin } from "./encrypted.ts";
 import { type Deployment, serveServices } from "./services.ts";
-import { until } from "#fixtures/back-off";
 
 const RELEASED = new URL(
   "../../simulation/stored-data/fixtures/v3/directory.json.gz",

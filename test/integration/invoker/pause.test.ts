@@ -3,9 +3,9 @@ import { createServer, type Http2Server } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { until } from "#fixtures/back-off";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import { until } from "#fixtures/back-off";
 
 /** Steps that have begun, and what ends them. */
 const begun: string[] = [];

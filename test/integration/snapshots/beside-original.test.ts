@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import type { Scheduler } from "#base/clock";
+import { until } from "#fixtures/back-off";
 import { unpackDirectory } from "../../simulation/stored-data/packed-directory.ts";
 import {
   ask,
@@ -17,7 +18,6 @@ import {
   type TestNode,
   totals,
 } from "./snapshot-nodes.ts";
-import { until } from "#fixtures/back-off";
 
 const lab = SnapshotLab.use();
 /** What `lab.work` had done, written by the release of format 2. */

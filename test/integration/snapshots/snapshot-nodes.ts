@@ -7,6 +7,7 @@ import { systemScheduler } from "#async/timers";
 import { openOperatorTransport } from "#cli/operator/operator-calls";
 import { systemClock } from "#cluster";
 import type { Conditions } from "#core/conditions/condition-table";
+import { until } from "#fixtures/back-off";
 import { type ServedDeployment, serveMeasured } from "#fixtures/metrics-services";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
 import { type RunningNode, startNode } from "#node/node";
@@ -14,7 +15,6 @@ import { systemWorld } from "#node/system-world";
 import type { NodeWorld } from "#node/world";
 import { loadConfiguration } from "#platform/config/index";
 import { ConditionRegistry, createLogger, createMetrics } from "#platform/telemetry/index";
-import { until } from "#fixtures/back-off";
 
 /** A snapshot as operators see it. */
 export interface Row {
