@@ -10,7 +10,8 @@ PROTOC  = $(NODE) node_modules/protobufjs-cli/bin
 PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
   cluster/base cluster/raft cluster/partitioning src/core/* src/runtime/invoker/attempt src/console)))
 
-SOURCES = $(shell find src cluster proto -type f \( -name '*.ts' -o -name '*.js' \) 2>/dev/null)
+SOURCES = $(shell find src cluster proto -path src/cli/templates -prune -o \
+  -type f \( -name '*.ts' -o -name '*.js' \) -print 2>/dev/null)
 
 ORACLE = test/compat/conformance/node_modules/.stet-setup
 
@@ -81,16 +82,30 @@ BUNDLED_WITH = node_modules/.stet-setup package.json deploy/packages/bundle.js
 	@echo "Building the console"
 	$(BUNDLE) console
 
-.build/types: $(BUNDLED_WITH) deploy/packages/tsconfig.json $(wildcard src/libraries/*/*.ts)
+DECLARED_WITH = $(BUNDLED_WITH) deploy/packages/tsconfig.json deploy/packages/declarations.js
+
+.build/types: $(DECLARED_WITH) $(wildcard src/libraries/*/*.ts)
 	@echo "Building the type declarations"
 	$(BUNDLE) types
+
+# Lists folders too, so that a file that was removed counts as a change.
+contents = $(shell find $(1) \( -name node_modules -o -name '.?*' -o -name __pycache__ \) \
+  -type d -prune -o -print)
+
+.build/library: $(DECLARED_WITH) $(wildcard deploy/packages/*.js deploy/packages/library/*) \
+  $(call contents,src/libraries src/core/model cluster/base)
+	@echo "Building the library"
+	$(BUNDLE) library
+
+.build/templates: $(BUNDLED_WITH) $(call contents,src/cli/templates)
+	$(BUNDLE) templates
 
 ##@ Build and run
 
 setup: build ## install the pinned dependencies (Node included) and build; node_modules/.bin/stet runs it
 	@$(if $(filter setup,$(MAKECMDGOALS)),echo "Ready: run make dev or node_modules/.bin/stet",:)
 
-build: .build/stet.mjs .build/ui .build/revision ## bundle src/main.ts into .build/stet.mjs
+build: .build/stet.mjs .build/ui .build/library .build/templates .build/revision ## bundle src/main.ts into .build/stet.mjs
 
 # With job control, Ctrl-C ends the command but not make, which would report an error.
 dev: setup ## start one node with a registered sample service; state in ./.stet/dev

@@ -42,6 +42,8 @@ COPY --from=build /stet/node_modules /opt/stet/node_modules
 COPY --from=build /stet/src/cli/launcher.js /opt/stet/src/cli/
 COPY --from=build /stet/.build/revision /stet/.build/licences.txt /stet/.build/*.mjs /opt/stet/.build/
 COPY --from=build /stet/.build/ui /opt/stet/.build/ui
+COPY --from=build /stet/.build/library /opt/stet/.build/library
+COPY --from=build /stet/.build/templates /opt/stet/.build/templates
 COPY deploy/docker/healthcheck.js /opt/stet/deploy/docker/
 RUN ln -s /opt/stet/src/cli/launcher.js /usr/local/bin/stet \
   && ln -s /opt/stet/node_modules/node-linux/bin/node /usr/local/bin/node

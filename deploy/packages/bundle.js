@@ -17,7 +17,12 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
+import { describeLibraries } from "./declarations.js";
+import { tarball } from "./file-archives.js";
+import { buildLibraryPackage } from "./library-package.js";
+import { buildWheel } from "./library-wheel.js";
 import { printManual } from "./manual.js";
+import { readSourceFolder } from "./source-folder.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const OUTPUT = join(ROOT, ".build");
@@ -183,28 +188,41 @@ async function bundleConsole() {
 
 /** Types of what other programs may import. */
 function describeTypes() {
-  const folder = emptyFolder("types.new");
-  const compiler = join(ROOT, "node_modules", "typescript", "bin", "tsc");
-  const project = join(ROOT, "deploy", "packages", "tsconfig.json");
-  // Each further checker would resolve the same types again.
-  const words = [compiler, "-p", project, "--outDir", folder, "--checkers", "1"];
-  execFileSync(process.execPath, words, { stdio: "inherit" });
-  const types = join(OUTPUT, "types");
-  rmSync(types, { recursive: true, force: true });
-  // The compiler describes the whole server, which only the tests of services lead to.
-  const left = ["client", "endpoint", "page", "testing"].map((name) => join(name, "index"));
-  const copied = new Set();
-  for (let name = left.pop(); name !== undefined; name = left.pop()) {
-    if (copied.has(name)) continue;
-    copied.add(name);
-    const text = readFileSync(join(folder, "src", "libraries", `${name}.d.ts`), "utf8");
-    const imported = text.matchAll(/from "(\.[^"]+)\.ts"/g);
-    left.push(...Array.from(imported, ([, path]) => join(dirname(name), path)));
-    mkdirSync(join(types, dirname(name)), { recursive: true });
-    const path = join(types, `${name}.d.ts`);
-    writeFileSync(path, text.replaceAll(/(from "\.[^"]+)\.ts"/g, '$1.js"'));
+  const libraries = ["client", "endpoint", "page", "testing"];
+  writeFolder("types", describeLibraries(ROOT, emptyFolder("types.new"), libraries));
+}
+
+/** The packages of the library, which `stet new` copies into projects. */
+async function packLibrary() {
+  const { version } = require("../../package.json");
+  const files = await buildLibraryPackage(ROOT, emptyFolder("library.new"), version);
+  const packed = new Map([...files].map(([path, text]) => [`package/${path}`, text]));
+  writeFolder("library", [
+    [`stet-library-${version}.tgz`, tarball(packed)],
+    ...(existsSync(join(ROOT, "src/libraries/python")) ? [buildWheel(ROOT, version)] : []),
+    ["stet-page.js", files.get("esm/page.js")],
+  ]);
+}
+
+/** npm drops `.gitignore` and `.npmrc` from a package, so `stet new` gets them by other names. */
+function copyTemplates() {
+  const files = [...readSourceFolder(join(ROOT, "src", "cli", "templates"))];
+  const rename = (path) => path.replace(/\/\.(gitignore|npmignore|npmrc)$/, "$&.packed");
+  writeFolder(
+    "templates",
+    files.map(([path, content]) => [rename(path), content]),
+  );
+}
+
+/** Replaces a folder of the build with these files. */
+function writeFolder(name, files) {
+  const folder = emptyFolder(`${name}.new`);
+  for (const [path, content] of files) {
+    mkdirSync(dirname(join(folder, path)), { recursive: true });
+    writeFileSync(join(folder, path), content);
   }
-  rmSync(folder, { recursive: true });
+  rmSync(join(OUTPUT, name), { recursive: true, force: true });
+  renameSync(folder, join(OUTPUT, name));
 }
 
 /** The licences of all packages that files of a bundle come from. */
@@ -241,6 +259,8 @@ const TASKS = {
   server: bundleServer,
   console: bundleConsole,
   types: describeTypes,
+  library: packLibrary,
+  templates: copyTemplates,
   revision: noteRevision,
 };
 const chosen = process.argv.slice(2);

@@ -10,6 +10,7 @@ const ENTRY_POINTS = new Set([
   "src/libraries/endpoint/index.ts",
   "src/libraries/client/index.ts",
   "src/libraries/page/index.ts",
+  "src/libraries/test-client/index.ts",
   "src/libraries/testing/index.ts",
   "src/console/main.tsx",
   // The manual, and the list that reviewers see.

@@ -43,6 +43,8 @@ function readSource(path: string): SourceFile {
 function listFiles(folder: string): string[] {
   return readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
+    // The templates of `stet new` are projects of users, which the rules of our layout do not fit.
+    if (path === "src/cli/templates") return [];
     if (entry.isDirectory()) return SKIPPED_FOLDERS.has(entry.name) ? [] : listFiles(path);
     return /\.tsx?$/.test(entry.name) ? [path] : [];
   });

@@ -1,13 +1,21 @@
 /** `stet new`: generates a project folder with a first service. */
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative, resolve } from "node:path";
-import type { Language, ProjectTemplate } from "./templates.ts";
-import { PROJECT_TEMPLATES } from "./templates.ts";
+import type { Language, TemplateName } from "../new-command.ts";
+import {
+  LIBRARY_FOLDER,
+  PROJECT_TEMPLATES,
+  type ProjectTemplate,
+  readTemplate,
+} from "./templates.ts";
 
 export interface NewProjectOptions {
   readonly folder: string;
   readonly language: Language;
+  readonly template: TemplateName;
+  /** The folder with the built library. By default, it is that of this installation. */
+  readonly library?: string;
   /** Whether to install the project's dependencies. */
   readonly installs: boolean;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -19,9 +27,9 @@ const NO_CONTENT = new Set([".git", ".DS_Store"]);
 
 /** Creates the project, and returns the exit code. */
 export function createProject(options: NewProjectOptions): 0 | 1 {
-  const { folder, language, installs, environment, write } = options;
+  const { folder, language, installs, environment, write, library = LIBRARY_FOLDER } = options;
   const path = resolve(folder);
-  const template: ProjectTemplate = withPackageManager(PROJECT_TEMPLATES[language], environment);
+  const template = withPackageManager(PROJECT_TEMPLATES[options.template][language], environment);
   mkdirSync(path, { recursive: true });
   if (readdirSync(path).some((name) => !NO_CONTENT.has(name))) {
     write(`There is something in ${path} already: name a new folder\n`);
@@ -32,9 +40,13 @@ export function createProject(options: NewProjectOptions): 0 | 1 {
     basename(path)
       .toLowerCase()
       .replaceAll(/[^a-z0-9-]+/g, "-") || "service";
-  for (const [file, text] of Object.entries(template.files)) {
+  // Everything is read first, so that a damaged installation leaves no half project.
+  const files = new Map<string, string | Buffer>(readTemplate(options.template, language, name));
+  for (const file of template.vendored)
+    files.set(file, readFileSync(join(library, basename(file))));
+  for (const [file, content] of files) {
     mkdirSync(dirname(join(path, file)), { recursive: true });
-    writeFileSync(join(path, file), text.replaceAll("{{name}}", name));
+    writeFileSync(join(path, file), content);
   }
   write(`Created a first service in ${join(folder, template.main)}\n`);
   const missing = installs ? install(template, path, options) : template.install;

@@ -1,7 +1,7 @@
 /** The machines, ways to install Stet and languages that are tried: each with one of the others. */
 import { join } from "node:path";
 import { transformSync } from "esbuild";
-import { PROJECT_TEMPLATES } from "#cli/dev/templates";
+import { PROJECT_TEMPLATES, readTemplate } from "#cli/dev/templates";
 import { archivePath, makeArchive } from "../../../deploy/packages/archive.ts";
 import { packForNpm } from "../../../deploy/packages/npm-package.ts";
 import { ROOT } from "../../../deploy/packages/places.ts";
@@ -23,8 +23,8 @@ export interface Cell {
 }
 
 const NEW = { develop: "stet dev", folder: "shop" };
-const TYPESCRIPT = { ...NEW, source: PROJECT_TEMPLATES.typescript.main };
-const PYTHON = { ...NEW, source: PROJECT_TEMPLATES.python.main };
+const TYPESCRIPT = { ...NEW, source: PROJECT_TEMPLATES.greeter.typescript.main };
+const PYTHON = { ...NEW, source: PROJECT_TEMPLATES.greeter.python.main };
 const BY_HAND = { folder: ".", source: "app.mjs" };
 const WRITE = 'echo "$JAVASCRIPT" > app.mjs';
 const SDK = "@restatedev/restate-sdk";
@@ -112,9 +112,10 @@ export const CELLS: readonly Cell[] = [
 ];
 
 /** The first service of the templates, as those write it who know no types. */
-export const JAVASCRIPT = transformSync(PROJECT_TEMPLATES.typescript.files["src/app.ts"], {
-  loader: "ts",
-}).code;
+export const JAVASCRIPT = transformSync(
+  readTemplate("greeter", "typescript", "shop").get(TYPESCRIPT.source) as string,
+  { loader: "ts" },
+).code;
 
 /** Where the commands above put `stet`. */
 export function programFolders(folder: string): readonly string[] {

@@ -4,16 +4,24 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createProject } from "#cli/dev/create-project";
 import { findServiceStartCommand } from "#cli/dev/find-command";
-import type { Language } from "#cli/dev/templates";
+import type { Language } from "#cli/new-command";
+import { VERSION } from "#platform/version";
 
 const ROOT = join(import.meta.dirname, "../../../..");
+const TARBALL = `stet-library-${VERSION}.tgz`;
+const WHEEL = `stet_library-${VERSION}-py3-none-any.whl`;
 
 let folder: string;
 let output: string;
+/** Stands in for the built library: each file contains its own name. */
+let library: string;
 
 beforeEach(() => {
   folder = join(mkdtempSync(join(tmpdir(), "stet-new-")), "My Shop");
   output = "";
+  library = join(folder, "..", "library");
+  mkdirSync(library);
+  for (const name of [TARBALL, WHEEL, "stet-page.js"]) writeFileSync(join(library, name), name);
 });
 
 afterEach(() => {
@@ -26,7 +34,8 @@ function create(language: Language, environment?: Record<string, string>): numbe
     output += text;
   };
   const installs = environment !== undefined;
-  return createProject({ folder, language, installs, environment: environment ?? {}, write });
+  const project = { folder, language, template: "greeter", library } as const;
+  return createProject({ ...project, installs, environment: environment ?? {}, write });
 }
 
 test.each([

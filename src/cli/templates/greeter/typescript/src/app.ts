@@ -1,0 +1,18 @@
+import * as restate from "@restatedev/restate-sdk";
+
+const greeter = restate.service({
+  name: "Greeter",
+  handlers: {
+    greet: async (context: restate.Context, name: string): Promise<string> => {
+      // Runs once, whatever crashes later: its result is recorded.
+      const greeting = await context.run("choose", () =>
+        Math.random() < 0.5 ? "Hello" : "Good day",
+      );
+      // Outlives the end of this process, and of the server.
+      await context.sleep({ seconds: 3 });
+      return `${greeting} ${name}!`;
+    },
+  },
+});
+
+restate.serve({ services: [greeter] });
