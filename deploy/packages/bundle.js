@@ -199,7 +199,7 @@ async function packLibrary() {
   const packed = new Map([...files].map(([path, text]) => [`package/${path}`, text]));
   writeFolder("library", [
     [`stet-library-${version}.tgz`, tarball(packed)],
-    ...(existsSync(join(ROOT, "src/libraries/python")) ? [buildWheel(ROOT, version)] : []),
+    buildWheel(ROOT, version),
     ["stet-page.js", files.get("esm/page.js")],
   ]);
 }

@@ -11,9 +11,9 @@ export {
   type WorkflowContext,
   type WorkflowSharedContext,
 } from "./context.ts";
-export type { HandlerOptions } from "./definitions.ts";
+export type { HandlerOptions, StateType } from "./definitions.ts";
 export { handler, object, service, shared, state, workflow } from "./definitions.ts";
-export { type Limit, type LimitOptions, limit, type Rule } from "./limit.ts";
+export { type Limit, type LimitLevel, type LimitOptions, limit, type Rule } from "./limit.ts";
 export type { ApprovalOptions, ApprovalRequest, CallbackOptions } from "./links.ts";
 export type { Indexed, ListOptions, ValuesOf } from "./lists.ts";
 export { handlerMetadata, metadata } from "./metadata.ts";

@@ -14,6 +14,7 @@ const TOOLS = {
   node22: { source: `${NODE}@22.24.0`, programs: { node: "bin/node" } },
   node24: { source: `${NODE}@24.24.0`, programs: { node: "bin/node" } },
   npm10: { source: "npm@10.9.11", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
+  npm11: { source: "npm@11.19.1", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
   npm12: { source: "npm@12.2.3", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
   pnpm10: { source: "pnpm@10.34.10", programs: { pnpm: "bin/pnpm.cjs" } },
   yarn1: { source: "yarn@1.22.22", programs: { yarn: "bin/yarn.js" } },

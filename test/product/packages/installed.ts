@@ -4,11 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Command, NodeProcess } from "#fixtures/node-process";
 import { callFirst, count } from "./first-calls.ts";
+import { checkNewProjects } from "./library/new-projects.ts";
 
 /** A package that is there. */
 export interface Installed {
   /** What starts `stet`. */
   readonly command: Command;
+  /** The folder that the command sees as `/`, if it is not that of this machine. */
+  readonly root?: string;
   /** Leaves the folder empty. */
   remove(): Promise<void>;
 }
@@ -22,6 +25,7 @@ export async function tryInstalled(
   try {
     const installed = await install(folder);
     await useServer(installed.command, port);
+    await checkNewProjects(installed.command, installed.root);
     await installed.remove();
     const rest = readdirSync(folder);
     if (rest.length > 0) throw new Error(`${rest.join(", ")} stayed behind`);

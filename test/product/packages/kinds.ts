@@ -5,13 +5,23 @@ import process from "node:process";
 import { archivePath, makeArchive } from "../../../deploy/packages/archive.ts";
 import { debianPath, makeDebian } from "../../../deploy/packages/debian-package.ts";
 import { IMAGE_PATH, makeImage } from "../../../deploy/packages/image.ts";
+import {
+  copyFromBuild,
+  LIBRARY_TARBALL,
+  LIBRARY_WHEEL,
+  makeLibraryRepository,
+} from "../../../deploy/packages/library-release.ts";
 import { packForNpm } from "../../../deploy/packages/npm-package.ts";
 import { type Architecture, OUTPUT, ROOT, VERSION } from "../../../deploy/packages/places.ts";
 import { runCommand } from "../../../deploy/packages/run-command.ts";
+import { whyNotPrepared } from "../newcomer/machine.ts";
 import { tryCheckout } from "./checkout.ts";
 import { whyNoMachine } from "./debian-machine.ts";
 import { tryEngine, whyNoEngine } from "./engine.ts";
 import { type Installed, tryInstalled } from "./installed.ts";
+import { tryTemplates } from "./library/new-projects.ts";
+import { tryLibraryBriefly, tryNpmLibrary } from "./library/npm-library.ts";
+import { tryWheel } from "./library/wheel.ts";
 import { enterRoot, HERE, layBareRoot, OTHER, whyNotEmulated } from "./root-folder.ts";
 import { tryService } from "./service.ts";
 
@@ -58,6 +68,28 @@ export const KINDS: readonly Kind[] = [
     name: "global",
     make: async () => [await npmPackage()],
     tryOut: (port) => tryInstalled(installGlobally, port),
+  },
+  {
+    name: "library",
+    make: async () => [copyFromBuild(LIBRARY_TARBALL), await makeLibraryRepository()],
+    tryOut: tryNpmLibrary,
+  },
+  {
+    name: "wheel",
+    whyUntried: () => whyNotPrepared(["python3.11"]),
+    make: async () => [copyFromBuild(LIBRARY_WHEEL)],
+    tryOut: tryWheel,
+  },
+  {
+    name: "templates",
+    whyUntried: () => whyNotPrepared(["python3.11"]),
+    make: async () => [await npmPackage()],
+    tryOut: (port) =>
+      tryInstalled(async (folder) => {
+        const installed = await installGlobally(folder);
+        await tryTemplates(installed.command[0]);
+        return installed;
+      }, port),
   },
   {
     name: "archive",
@@ -136,6 +168,7 @@ async function installWithNpm(folder: string, source: string): Promise<Installed
   const worries = said.split("\n").filter((line) => line.startsWith("npm ") && !isExpected(line));
   if (worries.length > 0) throw new Error(`npm says: ${said}`);
   await compileService(folder);
+  await tryLibraryBriefly(join(folder, "node_modules"));
   return {
     command: [join(folder, "node_modules", ".bin", "stet")],
     remove: async () => {
@@ -159,6 +192,7 @@ async function unpackArchive(folder: string, architecture: Architecture): Promis
   const name = `stet-${VERSION}-linux-${architecture}`;
   return {
     command: [...enterRoot(root, architecture), `/${name}/bin/stet`],
+    root,
     remove: async () => rmSync(root, { recursive: true }),
   };
 }
@@ -207,6 +241,7 @@ async function unpackImage(folder: string): Promise<Installed> {
   }
   return {
     command: [...enterRoot(root, HERE), "/usr/local/bin/stet"],
+    root,
     remove: async () => {
       for (const each of [layout, root]) rmSync(each, { recursive: true });
     },

@@ -16,7 +16,8 @@ const HELP = `Usage: node test/product/packages/run.ts [options]
 Makes packages, which lie in .build/packages then. Installs each into an empty folder, starts a node
 with it, calls handlers, restarts it, calls them again, and removes it. "emulated" is the archive
 for another processor, "service" the Debian package in a system that boots, "engine" the image in
-Podman; what this machine lacks for them is named.
+Podman; what this machine lacks for them is named. "library" and "wheel" are stet-library for npm
+and pip, from a file and from git. "templates" runs the tests of each project of stet new.
 
 Options:
   --only A,B   kinds of packages (default: ${NAMES})
@@ -72,8 +73,9 @@ function print(line: string): void {
 }
 
 function announce(path: string): void {
-  const megabytes = (statSync(path).size / 1_000_000).toFixed(1);
-  print(`${relative(ROOT, path)}  ${megabytes} MB`);
+  const found = statSync(path);
+  const size = found.isFile() ? `  ${(found.size / 1_000_000).toFixed(2)} MB` : "";
+  print(relative(ROOT, path) + size);
 }
 
 interface Options {

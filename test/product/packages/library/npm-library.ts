@@ -1,0 +1,113 @@
+/** Installs `stet-library` into projects of users, and compiles and runs a program with it. */
+import {
+  copyFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import process from "node:process";
+import {
+  LIBRARY_REPOSITORY,
+  LIBRARY_TAG,
+  LIBRARY_TARBALL,
+} from "../../../../deploy/packages/library-release.ts";
+import { ROOT } from "../../../../deploy/packages/places.ts";
+import { runCommand } from "../../../../deploy/packages/run-command.ts";
+import description from "../../../../package.json" with { type: "json" };
+import { inUserFolder, type Run } from "./user-folder.ts";
+
+const SDK = "@restatedev/restate-sdk";
+const OUR_COMPILER = join(ROOT, "node_modules", "typescript", "bin", "tsc");
+const THEIR_COMPILER = join("node_modules", "typescript", "bin", "tsc");
+const GIT_ADDRESS = `git+file://${LIBRARY_REPOSITORY}#${LIBRARY_TAG}`;
+const MODULE_BYTES_MAX = 100_000;
+/** The bundler names each source in a comment. These folders have only small, pure functions. */
+const MAY_CONTAIN =
+  /^(src\/libraries\/(page|client|handlers|test-client)|src\/core\/model|cluster\/(base|async))\//;
+
+const STRICT = [
+  ...["--strict", "--skipDefaultLibCheck", "--declaration", "--target", "es2023"],
+  ...["--types", "node", "--typeRoots", join(ROOT, "node_modules", "@types")],
+  ...["--outDir", "compiled"],
+];
+const NODENEXT = [...STRICT, "--module", "nodenext", "application.mts", "application.cts"];
+const BUNDLER = [...STRICT, "--module", "preserve", "--moduleResolution", "bundler", "bundled.ts"];
+
+/** Tries the file and the git address, with two versions each of Node, npm and TypeScript. */
+export async function tryNpmLibrary(): Promise<void> {
+  await inUserFolder(["node22", "npm10"], async (folder, run) => {
+    await install(folder, run, GIT_ADDRESS);
+    await run("npm", "uninstall", "stet-library");
+    await install(folder, run, LIBRARY_TARBALL);
+    await run("npm", "install", "typescript@5.9");
+    await useLibrary(folder, run, THEIR_COMPILER);
+    await run("node", THEIR_COMPILER, ...BUNDLER);
+  });
+  await inUserFolder(["node24", "npm11"], async (folder, run) => {
+    await install(folder, run, LIBRARY_TARBALL);
+    await run("npm", "uninstall", "stet-library");
+    await install(folder, run, GIT_ADDRESS);
+    await useLibrary(folder, run, OUR_COMPILER);
+    await run("node", OUR_COMPILER, ...BUNDLER);
+  });
+}
+
+/** The short trial of CI: the library that an installed `stet` carries, with the checkout's tools. */
+export async function tryLibraryBriefly(modules: string): Promise<void> {
+  const folder = mkdtempSync(join(tmpdir(), "stet-library-"));
+  try {
+    const variables = { PATH: `${join(modules, ".bin")}:${process.env["PATH"]}` };
+    const run: Run = (program, ...words) =>
+      runCommand(program === "node" ? process.execPath : program, words, { folder, variables });
+    await install(
+      folder,
+      run,
+      join(modules, "stet", ".build", "library", basename(LIBRARY_TARBALL)),
+    );
+    await useLibrary(folder, run, OUR_COMPILER);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+async function install(folder: string, run: Run, source: string): Promise<void> {
+  writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
+  const sdk = `${SDK}@${description.devDependencies[SDK]}`;
+  await run("npm", "install", "--no-audit", "--prefer-offline", source, sdk);
+  const installed = readdirSync(join(folder, "node_modules")).filter((name) => name[0] !== ".");
+  if (installed.join() !== "@restatedev,stet-library") {
+    throw new Error(`${source} installs ${installed.join(", ")}`);
+  }
+  checkModules(join(folder, "node_modules", "stet-library", "esm"));
+}
+
+/** @throws Error if an import has pulled code of the server into the package */
+function checkModules(folder: string): void {
+  for (const name of ["index.js", "page.js", "testing.js"]) {
+    const code = readFileSync(join(folder, name), "utf8");
+    if (code.length > MODULE_BYTES_MAX) throw new Error(`${name} has ${code.length} bytes`);
+    const sources = Array.from(
+      code.matchAll(/^\/\/ (\S+\.[cm]?[jt]s)$/gm),
+      ([, path = ""]) => path,
+    );
+    if (sources.length === 0) throw new Error(`${name} does not name its sources`);
+    const foreign = sources.filter((path) => !MAY_CONTAIN.test(path));
+    if (foreign.length > 0) throw new Error(`${name} contains ${foreign.join(", ")}`);
+    if (name === "page.js" && /^import /m.test(code)) throw new Error("page.js imports something");
+  }
+}
+
+async function useLibrary(folder: string, run: Run, compiler: string): Promise<void> {
+  for (const name of ["application.mts", "application.cts", "bundled.ts"]) {
+    copyFileSync(join(import.meta.dirname, "application.ts"), join(folder, name));
+  }
+  await run("node", compiler, ...NODENEXT);
+  for (const name of ["application.mjs", "application.cjs"]) {
+    const said = await run("node", join("compiled", name));
+    if (said !== "done\n") throw new Error(`${name} says ${said}`);
+  }
+}
