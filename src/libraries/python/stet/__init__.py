@@ -1,0 +1,1 @@
+"""Typed access to the features of Stet, for handlers of the official Restate SDK."""

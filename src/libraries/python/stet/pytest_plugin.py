@@ -1,0 +1,1 @@
+"""The fixture `stet_server`, which pytest finds by an entry point."""
