@@ -15,6 +15,7 @@ import { OPERATOR_COMMANDS } from "#cli/operator/operator-commands";
 import { SERVER_FLAGS } from "#cli/server-flags";
 import { ERRORS } from "#core/errors/index";
 import { ALL_API_OPERATIONS } from "#node/ports/operations";
+import { readPythonExports } from "./released/offers.ts";
 import { blankCommentsAndTexts, ROOT, readSources, type SourceFile } from "./source-files.ts";
 
 const LIST = join(ROOT, "test/tidy/surface.txt");
@@ -49,6 +50,7 @@ describe("the surface", () => {
 function printSurface(): string {
   const sections = [
     ...boundaries.map((file) => section(file.path, exportsOf(file))),
+    section("src/libraries/python/stet/__init__.py", readPythonExports(ROOT)),
     section(
       "admin API",
       ALL_ROUTES.map(({ method, path }) => `${method} ${path}`),

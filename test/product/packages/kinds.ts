@@ -71,7 +71,10 @@ export const KINDS: readonly Kind[] = [
   },
   {
     name: "library",
-    make: async () => [copyFromBuild(LIBRARY_TARBALL), await makeLibraryRepository()],
+    make: async () => [
+      ...[LIBRARY_TARBALL, LIBRARY_WHEEL].map(copyFromBuild),
+      await makeLibraryRepository(),
+    ],
     tryOut: tryNpmLibrary,
   },
   {

@@ -1,6 +1,6 @@
 /** What the sources of a revision offer to programs, as facts that can be compared. */
 import { existsSync, readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import type { Command, Option } from "commander";
 
 /** Items by subject, such as `--json` of `stet nodes list`. No item contains a space. */
@@ -47,6 +47,7 @@ export async function readOffers(root: string): Promise<Offers> {
   add("ingress /restate/", ...RESTATE_ROUTES.keys());
 
   addExports(root, add);
+  addLibraryExports(root, add);
   return offers;
 }
 
@@ -99,24 +100,43 @@ function formsOf(option: Option): string[] {
   ];
 }
 
-/** The names that each entry of `exports` in `package.json` has, types included. */
 /** Revisions up to 3d3df94b have the folders of all layers directly in `src`. */
 function sourceOf(root: string, path: string): string {
   const inWing = join(root, "src", path);
   return existsSync(inWing) ? inWing : join(root, "src", path.replace(/^\w+\//, ""));
 }
 
+/** The names that each entry of `exports` in `package.json` has, types included. */
 function addExports(root: string, add: Add): void {
-  const read = (path: string) => readFileSync(resolve(root, path), "utf8");
-  for (const entry of Object.keys(JSON.parse(read("package.json")).exports ?? {})) {
+  for (const entry of Object.keys(readExports(join(root, "package.json")))) {
     add("package.json", entry);
-    if (entry.endsWith(".json")) continue;
-    const code = read(sourceOf(root, join("libraries", entry, "index.ts"))).replaceAll(
-      /\/\*.*?\*\//gs,
-      "",
-    );
-    for (const [, list = ""] of code.matchAll(/export (?:type )?\{([^}]*)\}/g)) {
-      add(`exports of ${entry}`, ...(list.match(/\w+(?=\s*(?:,|$))/g) ?? []));
-    }
+    if (!entry.endsWith(".json")) add(`exports of ${entry}`, ...namesOf(root, entry));
   }
+}
+
+/** The same for `stet-library`, and for Python's `stet`. Releases before 0.5.0 have neither. */
+function addLibraryExports(root: string, add: Add): void {
+  const manifest = join(root, "deploy/packages/library/manifest.json");
+  if (!existsSync(manifest)) return;
+  for (const [entry, targets] of Object.entries(readExports(manifest))) {
+    add("stet-library", entry);
+    const folder = /types\/([\w-]+)\/index/.exec(JSON.stringify(targets))?.[1];
+    if (folder) add(`exports of ${join("stet-library", entry)}`, ...namesOf(root, folder));
+  }
+  add("exports of stet for Python", ...readPythonExports(root));
+}
+
+export function readPythonExports(root: string): string[] {
+  const code = readFileSync(join(root, "src/libraries/python/stet/__init__.py"), "utf8");
+  return /^__all__ = \[([^\]]*)\]/m.exec(code)?.[1]?.match(/\w+/g) ?? [];
+}
+
+function readExports(manifest: string): Readonly<Record<string, unknown>> {
+  return JSON.parse(readFileSync(manifest, "utf8")).exports ?? {};
+}
+
+function namesOf(root: string, library: string): string[] {
+  const text = readFileSync(sourceOf(root, join("libraries", library, "index.ts")), "utf8");
+  const lists = text.replaceAll(/\/\*.*?\*\//gs, "").matchAll(/export (?:type )?\{([^}]*)\}/g);
+  return [...lists].flatMap(([, list = ""]) => list.match(/\w+(?=\s*(?:,|$))/g) ?? []);
 }

@@ -48,6 +48,16 @@ test.each([
   expect(findBreaks(released, less)).toContain(`${subject}: ${item}`);
 });
 
+test.each([
+  ["stet-library", "./page"],
+  ["exports of stet-library", "limit"],
+  ["exports of stet-library/page", "applyResets"],
+  ["exports of stet-library/testing", "startTestServer"],
+  ["exports of stet for Python", "limit"],
+])("the next release records that %s has %s", (subject, item) => {
+  expect(today.get(subject)).toContain(item);
+});
+
 test("a flag that becomes required is noticed", () => {
   const subject = "stet nodes list";
   const more = new Set(today.get(subject)).add(`${REQUIRED}--admin`);

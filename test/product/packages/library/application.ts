@@ -50,7 +50,8 @@ export function misspell(context: stet.Context) {
 }
 
 async function call({ ingress }: TestServer, handler: string, input?: string): Promise<unknown> {
-  const headers = input === undefined ? {} : { "content-type": "application/json" };
+  const headers: Record<string, string> =
+    input === undefined ? {} : { "content-type": "application/json" };
   const request = { method: "POST", headers, body: JSON.stringify(input) };
   const response = await fetch(`${ingress}/restate/scope/acme/call/Chat/a/${handler}`, request);
   const text = await response.text();

@@ -1,10 +1,19 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createProject } from "#cli/dev/create-project";
 import { findServiceStartCommand } from "#cli/dev/find-command";
-import type { Language } from "#cli/new-command";
+import { PROJECT_TEMPLATES } from "#cli/dev/templates";
+import type { Language, TemplateName } from "#cli/new-command";
 import { VERSION } from "#platform/version";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -29,12 +38,16 @@ afterEach(() => {
   rmSync(join(folder, ".."), { recursive: true });
 });
 
-function create(language: Language, environment?: Record<string, string>): number {
+function create(
+  language: Language,
+  environment?: Record<string, string>,
+  template: TemplateName = "greeter",
+): number {
   const write = (text: string): void => {
     output += text;
   };
   const installs = environment !== undefined;
-  const project = { folder, language, template: "greeter", library } as const;
+  const project = { folder, language, template, library } as const;
   return createProject({ ...project, installs, environment: environment ?? {}, write });
 }
 
@@ -47,6 +60,38 @@ test.each([
   expect(findServiceStartCommand(folder)?.words).toEqual(words);
   expect(readFileSync(join(folder, "README.md"), "utf8")).toMatch(/^# my-shop\n/);
   expect(output).toMatch(/cd '.*My Shop'\n.*install.*\n {2}stet dev\n/s);
+});
+
+test.each([
+  ["agent", "typescript", "package.json", `"file:vendor/${TARBALL}"`, TARBALL],
+  ["agent", "python", "requirements.txt", `vendor/${WHEEL}`, WHEEL],
+  ["greeter", "python", "requirements.txt", `vendor/${WHEEL}`, WHEEL],
+] as const)(
+  "the %s in %s gets the library that %s names",
+  (template, language, list, line, file) => {
+    expect(create(language, undefined, template)).toBe(0);
+
+    expect(readFileSync(join(folder, list), "utf8")).toContain(line);
+    expect(readdirSync(join(folder, "vendor"))).toEqual([file]);
+    expect(readFileSync(join(folder, "vendor", file), "utf8")).toBe(file);
+    expect(existsSync(join(folder, PROJECT_TEMPLATES[template][language].main))).toBe(true);
+  },
+);
+
+test.each(["typescript", "python"] as const)("the agent in %s has the common page", (language) => {
+  create(language, undefined, "agent");
+
+  const page = ["index.html", "stet-page.js"];
+  expect(readdirSync(join(folder, "public"))).toEqual(expect.arrayContaining(page));
+  expect(findServiceStartCommand(folder)).toBeDefined();
+});
+
+test("an installation without the library leaves no half project", () => {
+  rmSync(join(library, "stet-page.js"));
+
+  expect(() => create("typescript", undefined, "agent")).toThrow("stet-page.js");
+
+  expect(readdirSync(folder)).toEqual([]);
 });
 
 test("a folder that has something in it stays as it is", () => {
