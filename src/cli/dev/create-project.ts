@@ -46,7 +46,9 @@ export function createProject(options: NewProjectOptions): 0 | 1 {
     files.set(file, readFileSync(join(library, basename(file))));
   for (const [file, content] of files) {
     mkdirSync(dirname(join(path, file)), { recursive: true });
-    writeFileSync(join(path, file), content);
+    // Not every package manager keeps the modes of files, so the first line decides.
+    const isScript = typeof content === "string" && content.startsWith("#!");
+    writeFileSync(join(path, file), content, { mode: isScript ? 0o777 : 0o666 });
   }
   write(`Created a first service in ${join(folder, template.main)}\n`);
   const missing = installs ? install(template, path, options) : template.install;

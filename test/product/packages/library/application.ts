@@ -70,11 +70,13 @@ async function main(): Promise<void> {
   assert.equal(await call(server, "title"), null);
   await assert.rejects(server.advance("soon"), /duration/);
 
-  await server.setRules({ "model/*": { budgets: ["100tokens/1mo"], when_spent: "refuse" } });
-  assert.match(JSON.stringify(await call(server, "budget")), /"amount":100,/);
+  await server.setRules({ "model/*": { budgets: ["5000tokens/1mo"], when_spent: "refuse" } });
+  await call(server, "answer", "third");
+  assert.match(String(await call(server, "answer", "fourth")), /third,fourth$/);
 
   await server.reset();
-  assert.equal(await call(server, "answer", "third"), "third");
+  assert.equal(await call(server, "answer", "fifth"), "fifth");
+  assert.equal(await call(server, "answer", "sixth"), "refused with 429");
 }
 
 // Nothing calls `process.exit`, so the program ends only if the test server leaves nothing behind.

@@ -5,6 +5,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -84,6 +85,8 @@ test.each(["typescript", "python"] as const)("the agent in %s has the common pag
   const page = ["index.html", "stet-page.js"];
   expect(readdirSync(join(folder, "public"))).toEqual(expect.arrayContaining(page));
   expect(findServiceStartCommand(folder)).toBeDefined();
+  const isExecutable = (file: string) => (statSync(join(folder, file)).mode & 0o100) !== 0;
+  expect(["add-tenant.sh", "README.md"].filter(isExecutable)).toEqual(["add-tenant.sh"]);
 });
 
 test("an installation without the library leaves no half project", () => {
