@@ -50,7 +50,7 @@ describe("the surface", () => {
 function printSurface(): string {
   const sections = [
     ...boundaries.map((file) => section(file.path, exportsOf(file))),
-    section("src/libraries/python/stet/__init__.py", readPythonExports(ROOT)),
+    ...readPythonExports(ROOT).map(([name, exported]) => section(`${name} for Python`, exported)),
     section(
       "admin API",
       ALL_ROUTES.map(({ method, path }) => `${method} ${path}`),

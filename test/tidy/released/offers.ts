@@ -1,6 +1,6 @@
 /** What the sources of a revision offer to programs, as facts that can be compared. */
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import type { Command, Option } from "commander";
 
 /** Items by subject, such as `--json` of `stet nodes list`. No item contains a space. */
@@ -123,12 +123,21 @@ function addLibraryExports(root: string, add: Add): void {
     const folder = /types\/([\w-]+)\/index/.exec(JSON.stringify(targets))?.[1];
     if (folder) add(`exports of ${join("stet-library", entry)}`, ...namesOf(root, folder));
   }
-  add("exports of stet for Python", ...readPythonExports(root));
+  for (const [name, exported] of readPythonExports(root)) {
+    add(`exports of ${name} for Python`, ...exported);
+  }
 }
 
-export function readPythonExports(root: string): string[] {
-  const code = readFileSync(join(root, "src/libraries/python/stet/__init__.py"), "utf8");
-  return /^__all__ = \[([^\]]*)\]/m.exec(code)?.[1]?.match(/\w+/g) ?? [];
+/** Returns `__all__` of each package of the library for Python, such as `stet.testing`. */
+export function readPythonExports(root: string): [name: string, exported: string[]][] {
+  const cwd = join(root, "src/libraries/python");
+  return globSync("stet/**/__init__.py", { cwd })
+    .sort()
+    .map((path) => {
+      const list = /^__all__ = \[([^\]]*)\]/m.exec(readFileSync(join(cwd, path), "utf8"))?.[1];
+      if (list === undefined) throw new Error(`${path} has no __all__`);
+      return [dirname(path).replaceAll("/", "."), list.match(/\w+/g) ?? []];
+    });
 }
 
 function readExports(manifest: string): Readonly<Record<string, unknown>> {
