@@ -44,15 +44,13 @@ export async function tryNpmLibrary(): Promise<void> {
     await run("npm", "uninstall", "stet-library");
     await install(folder, run, LIBRARY_TARBALL);
     await run("npm", "install", "typescript@5.9");
-    await useLibrary(folder, run, THEIR_COMPILER);
-    await run("node", THEIR_COMPILER, ...BUNDLER);
+    await useLibrary(run, THEIR_COMPILER);
   });
   await inUserFolder(["node24", "npm11"], async (folder, run) => {
     await install(folder, run, LIBRARY_TARBALL);
     await run("npm", "uninstall", "stet-library");
     await install(folder, run, GIT_ADDRESS);
-    await useLibrary(folder, run, OUR_COMPILER);
-    await run("node", OUR_COMPILER, ...BUNDLER);
+    await useLibrary(run, OUR_COMPILER);
   });
 }
 
@@ -68,12 +66,15 @@ export async function tryLibraryBriefly(modules: string): Promise<void> {
       run,
       join(modules, "stet", ".build", "library", basename(LIBRARY_TARBALL)),
     );
-    await useLibrary(folder, run, OUR_COMPILER);
+    await run("node", OUR_COMPILER, ...NODENEXT, "--skipLibCheck");
+    // The tests of the agent's template use `import`.
+    await runProgram(run, "application.cjs");
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
+/** Installs the library and the SDK, and writes the program. */
 async function install(folder: string, run: Run, source: string): Promise<void> {
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
   const sdk = `${SDK}@${description.devDependencies[SDK]}`;
@@ -83,6 +84,9 @@ async function install(folder: string, run: Run, source: string): Promise<void> 
     throw new Error(`${source} installs ${installed.join(", ")}`);
   }
   checkModules(join(folder, "node_modules", "stet-library", "esm"));
+  for (const name of ["application.mts", "application.cts", "bundled.ts"]) {
+    copyFileSync(join(import.meta.dirname, "application.ts"), join(folder, name));
+  }
 }
 
 /** @throws Error if an import has pulled code of the server into the package */
@@ -101,13 +105,12 @@ function checkModules(folder: string): void {
   }
 }
 
-async function useLibrary(folder: string, run: Run, compiler: string): Promise<void> {
-  for (const name of ["application.mts", "application.cts", "bundled.ts"]) {
-    copyFileSync(join(import.meta.dirname, "application.ts"), join(folder, name));
-  }
-  await run("node", compiler, ...NODENEXT);
-  for (const name of ["application.mjs", "application.cjs"]) {
-    const said = await run("node", join("compiled", name));
-    if (said !== "done\n") throw new Error(`${name} says ${said}`);
-  }
+async function useLibrary(run: Run, compiler: string): Promise<void> {
+  for (const flags of [NODENEXT, BUNDLER]) await run("node", compiler, ...flags);
+  for (const name of ["application.mjs", "application.cjs"]) await runProgram(run, name);
+}
+
+async function runProgram(run: Run, name: string): Promise<void> {
+  const said = await run("node", join("compiled", name));
+  if (said !== "done\n") throw new Error(`${name} says ${said}`);
 }
