@@ -1,4 +1,4 @@
-// Writes the type declarations of the libraries in `src/libraries`, for the packages that export them.
+// Writes the type declarations of `src/libraries`, for the packages that export them.
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, posix } from "node:path";

@@ -1,5 +1,5 @@
-// Writes tarballs and zip files in memory. The build cannot rely on tar, npm or Python, and the same
-// files must make the same bytes, since the lock files of projects record their checksum.
+// Writes tarballs and zip files in memory. The build cannot rely on tar, npm or Python, and the
+// same files must make the same bytes, since the lock files of projects record their checksum.
 import { gzipSync } from "node:zlib";
 
 const BLOCK_BYTES = 512;

@@ -9,6 +9,7 @@ const ENTRY_POINTS = new Set([
   "src/api/introspection/queries/statement-thread.ts",
   "src/libraries/endpoint/index.ts",
   "src/libraries/client/index.ts",
+  "src/libraries/handlers/index.ts",
   "src/libraries/page/index.ts",
   "src/libraries/test-client/index.ts",
   "src/libraries/testing/index.ts",

@@ -1,4 +1,4 @@
-/** The templates of `stet new`. Their files are in `../templates`; `stet dev` runs each as it is. */
+/** The templates of `stet new`. Their files are in `../templates`. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

@@ -1,4 +1,4 @@
-/** `stet-library/testing`: tests handlers against `stet test-server`, without the server package. */
+/** `stet-library/testing`: tests handlers with `stet test-server`, without the server package. */
 
 export type { TestRule, TestRules } from "./rules.ts";
 export { startTestServer, type TestServer, type TestServerOptions } from "./test-server.ts";

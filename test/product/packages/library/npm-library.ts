@@ -54,7 +54,7 @@ export async function tryNpmLibrary(): Promise<void> {
   });
 }
 
-/** The short trial of CI: the library that an installed `stet` carries, with the checkout's tools. */
+/** The short trial of CI: the library that an installed `stet` carries, with our own tools. */
 export async function tryLibraryBriefly(modules: string): Promise<void> {
   const folder = mkdtempSync(join(tmpdir(), "stet-library-"));
   try {
