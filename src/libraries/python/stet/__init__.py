@@ -1,1 +1,56 @@
 """Typed access to the features of Stet, for handlers of the official Restate SDK."""
+
+from ._context import (
+    Context,
+    ObjectContext,
+    ObjectSharedContext,
+    WorkflowContext,
+    WorkflowSharedContext,
+    extend,
+)
+from ._definitions import Service, VirtualObject, Workflow
+from ._draft_writer import Draft
+from ._limit import Budget, KeyedLimit, Limit, Rate, Rule, limit
+from ._links import ApprovalRequest
+from ._lists import ListedObject, ListPage
+from ._metadata import Batch, Debounce, handler_metadata, metadata
+from ._permits import BudgetStatus, LimitError
+from ._scheduler import CancelledError
+from ._state import Condition, Field, State
+from ._streams import SharedStream, Stream, StreamEnd, StreamPage
+
+__all__ = [
+    "ApprovalRequest",
+    "Batch",
+    "Budget",
+    "BudgetStatus",
+    "CancelledError",
+    "Condition",
+    "Context",
+    "Debounce",
+    "Draft",
+    "Field",
+    "KeyedLimit",
+    "Limit",
+    "LimitError",
+    "ListPage",
+    "ListedObject",
+    "ObjectContext",
+    "ObjectSharedContext",
+    "Rate",
+    "Rule",
+    "Service",
+    "SharedStream",
+    "State",
+    "Stream",
+    "StreamEnd",
+    "StreamPage",
+    "VirtualObject",
+    "Workflow",
+    "WorkflowContext",
+    "WorkflowSharedContext",
+    "extend",
+    "handler_metadata",
+    "limit",
+    "metadata",
+]

@@ -1,0 +1,313 @@
+"""The context that handlers get: that of the SDK, with the features of Stet."""
+
+from __future__ import annotations
+
+import functools
+import weakref
+from collections.abc import Awaitable, Callable, Sequence
+from datetime import timedelta
+from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, TypeVarTuple, Unpack, overload
+
+import restate
+from restate import RestateDurableFuture, TerminalError
+from restate.serde import Serde
+
+from . import _links
+from ._json import TypedSerde, encode, present, read
+from ._limit import Limit, Unit
+from ._links import ApprovalRequest
+from ._lists import ListPage, sort_of, where_of
+from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of, with_permit
+from ._scheduler import Pending, Scheduler
+from ._state import Condition, Field, State
+from ._steps import Action, StepOptions, plain_step, run_options_of
+from ._streams import Stream
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeForm
+
+T = TypeVar("T")
+Args = TypeVarTuple("Args")
+Choice = TypeVar("Choice", bound=str)
+
+
+class _Indexed(Protocol):
+    name: str
+    index: Sequence[Field[Any]]
+
+
+class Features:
+    """The features of Stet.
+
+    `asyncio.gather` runs several of them in parallel, but must not combine them with the SDK's
+    futures.
+    """
+
+    _scheduler: Scheduler
+
+    @property
+    def tenant(self) -> str:
+        """The scope of this call. Without one, it raises a terminal error."""
+        scope = self._scheduler.context.request().scope
+        if not scope:
+            raise TerminalError("The handler needs a tenant, and this call has no scope", 400)
+        return scope
+
+    @overload
+    async def step(
+        self,
+        name: str,
+        action: Callable[[*Args], Awaitable[T]],
+        /,
+        *args: *Args,
+        **options: Unpack[StepOptions[T, Unit]],
+    ) -> T: ...
+    @overload
+    async def step(
+        self,
+        name: str,
+        action: Callable[[*Args], T],
+        /,
+        *args: *Args,
+        **options: Unpack[StepOptions[T, Unit]],
+    ) -> T: ...
+    async def step(  # type: ignore[misc]  # mypy cannot match *Args with an implementation.
+        self, name: str, action: Any, /, *args: Any, **options: Unpack[StepOptions[Any, Any]]
+    ) -> Any:
+        """Runs `action(*args)` like `run_typed`, but under a limit, and backs off after a 429.
+
+        If the invocation is cancelled or its attempt ends, an async action is cancelled.
+        """
+        context = self._scheduler.context
+        step = plain_step(context, Action(name, action, args), run_options_of(options))
+        return await self._scheduler.run(with_permit(context, options, step))
+
+    @overload
+    def stream(self, name: str) -> Stream[str]: ...
+    @overload
+    def stream(self, name: str, message_type: TypeForm[T]) -> Stream[T]: ...
+    def stream(self, name: str, message_type: object = str) -> Stream[Any]:
+        """Returns the stream of this name. A confined handler reaches only those of its tenant."""
+        return Stream(self._scheduler, name, message_type)
+
+    @overload
+    async def approval(
+        self,
+        title: str,
+        choices: TypeForm[Choice],
+        *,
+        timeout: timedelta,
+        send: Callable[[ApprovalRequest[Choice]], object] | None = None,
+        show: Callable[[ApprovalRequest[Choice]], object] | None = None,
+    ) -> Choice | None: ...
+    @overload
+    async def approval(
+        self,
+        title: str,
+        choices: list[Choice] | tuple[Choice, ...],
+        *,
+        timeout: timedelta,
+        send: Callable[[ApprovalRequest[Choice]], object] | None = None,
+        show: Callable[[ApprovalRequest[Choice]], object] | None = None,
+    ) -> Choice | None: ...
+    async def approval(
+        self,
+        title: str,
+        choices: object,
+        *,
+        timeout: timedelta,
+        send: Callable[[ApprovalRequest[Choice]], object] | None = None,
+        show: Callable[[ApprovalRequest[Choice]], object] | None = None,
+    ) -> Choice | None:
+        """Asks a person, and returns the first choice that is made, or None after the timeout.
+
+        Args:
+            title: The heading of the page that a link opens, of up to 200 bytes.
+            choices: A `Literal`, a `StrEnum` or a list of labels, of up to 40 bytes each.
+            timeout: The links expire after this time. At most 366 days.
+            send: Delivers the request outside Stet, for example by mail. It runs as a step.
+            show: Delivers the request with the context: by state, a send or `stream.append`. It
+                runs again in each replay, and cannot be async.
+        """
+        operation = _links.approval(self._scheduler, title, choices, timeout, send, show)
+        choice: Choice | None = await self._scheduler.run(operation)
+        return choice
+
+    async def callback(
+        self,
+        body_type: TypeForm[T],
+        *,
+        timeout: timedelta,
+        send: Callable[[str], object],
+        max_bytes: int | None = None,
+    ) -> T | None:
+        """Waits for a POST from another system, and returns its JSON, or None after the timeout.
+
+        Args:
+            body_type: A body that does not fit it fails with a terminal error of the code 400.
+            send: Gives the URL to the system that will POST there. It runs as a step.
+            max_bytes: The largest body, up to 1 MiB. The default is 64 KiB.
+        """
+        context = self._scheduler.context
+        operation = _links.callback(context, body_type, timeout, send, max_bytes)
+        body: T | None = await self._scheduler.run(operation)
+        return body
+
+    def budget(
+        self, limit: Limit[Unit], unit: Unit | Literal["calls"]
+    ) -> Awaitable[BudgetStatus | None]:
+        """Returns the limit's budget in a unit, or None if it has none. Of several, the lowest."""
+        if unit != "calls" and unit not in limit.units:
+            raise TypeError(f"The limit {limit.name} has no unit {unit}")
+        self._scheduler.require_idle("context.budget")
+        context = self._scheduler.context
+        future = context.generic_call(LIMITS, "budgets", encode({"limit": path_of(context, limit)}))
+        return Pending(self._scheduler, future, lambda answer: lowest_budget(answer, unit))
+
+    def list(
+        self,
+        definition: _Indexed | str,
+        *,
+        where: Sequence[Condition] = (),
+        sort: Field[Any] | None = None,
+        descending: bool = False,
+        limit: int | None = None,
+        cursor: str | None = None,
+        scope: str | None = None,
+        all_scopes: bool = False,
+    ) -> Awaitable[ListPage]:
+        """Returns a page of the objects or workflows of a definition, or name, with an `index`.
+
+        Args:
+            where: Conditions that all have to hold, such as `[title.prefix("A")]`.
+            sort: The field to sort by. The default is the key.
+            limit: The most objects in a page, up to 1,000. The default is 50.
+            cursor: The `cursor` of the page before.
+            scope: Another scope than the handler's, if that is not confined. "" is for no scope.
+        """
+        if not isinstance(definition, str):
+            used = {it.field for it in where} | ({sort.name} if sort else set())
+            for name in sorted(used - {field.name for field in definition.index}):
+                raise TypeError(f"The index of {definition.name} has no field {name}")
+        query = present(
+            where=where_of(where) or None,
+            sort=sort_of(sort, descending),
+            limit=limit,
+            cursor=cursor,
+            scope=scope,
+            all_scopes=all_scopes or None,
+            service=definition if isinstance(definition, str) else definition.name,
+        )
+        self._scheduler.require_idle("context.list")
+        future = self._scheduler.context.generic_call("stet.objects", "list", encode(query))
+        return Pending(self._scheduler, future, lambda answer: read(ListPage, answer))
+
+
+# The classes from here to `_Extension` are only for annotations, and have no instances.
+
+
+class Context(Features, restate.Context):
+    """The context of a service's handler."""
+
+
+class _Reading:
+    if TYPE_CHECKING:
+
+        @overload
+        def get(self, name: State[T]) -> RestateDurableFuture[T | None]: ...
+        @overload
+        def get(
+            self,
+            name: str,
+            serde: Serde[T] = ...,
+            type_hint: type[T] | None = None,
+            entry_name: str | None = None,
+        ) -> RestateDurableFuture[T | None]: ...
+        def get(self, *args: Any, **options: Any) -> Any: ...
+
+
+class ObjectSharedContext(_Reading, Context, restate.ObjectSharedContext):
+    """The context of an object's shared handler."""
+
+
+class ObjectContext(_Reading, Context, restate.ObjectContext):
+    """The context of an object's exclusive handler."""
+
+    if TYPE_CHECKING:
+
+        @overload
+        def set(self, name: State[T], value: T) -> None: ...
+        @overload
+        def set(
+            self, name: str, value: T, serde: Serde[T] = ..., entry_name: str | None = None
+        ) -> None: ...
+        def set(self, *args: Any, **options: Any) -> None: ...
+
+        def clear(self, name: State[Any] | str, entry_name: str | None = None) -> None: ...
+
+
+class WorkflowContext(ObjectContext, restate.WorkflowContext):
+    """The context of a workflow's main handler."""
+
+
+class WorkflowSharedContext(ObjectSharedContext, restate.WorkflowSharedContext):
+    """The context of a workflow's other handlers."""
+
+
+class _Extension(Features):
+    """Forwards all that is no feature of Stet to the SDK's context, while no operation runs."""
+
+    def __init__(self, scheduler: Scheduler) -> None:
+        self._scheduler = scheduler
+
+    def __getattr__(self, name: str) -> object:
+        member = getattr(self._scheduler.context, name)
+        if not callable(member) or name in ("request", "key"):
+            return member
+        return functools.partial(self._forward, name)
+
+    def _forward(self, method: str, /, *args: object, **options: object) -> object:
+        self._scheduler.require_idle(f"context.{method}")
+        result = getattr(self._scheduler.context, method)(*args, **options)
+        if isinstance(result, RestateDurableFuture):
+            self._scheduler.require_alone(f"context.{method}")
+        return result
+
+    def get(self, name: State[Any] | str, *args: object, **options: object) -> object:
+        if isinstance(name, State):
+            return self._forward("get", name.name, TypedSerde(name.hint))
+        return self._forward("get", name, *args, **options)
+
+    def set(self, name: State[Any] | str, value: object, *args: object, **options: object) -> None:
+        if isinstance(name, State):
+            self._forward("set", name.name, value, TypedSerde(name.hint))
+        else:
+            self._forward("set", name, value, *args, **options)
+
+    def clear(self, name: State[Any] | str, entry_name: str | None = None) -> None:
+        self._forward("clear", name.name if isinstance(name, State) else name, entry_name)
+
+
+#: Each attempt has one scheduler, under the id of its context, which the scheduler keeps alive.
+_schedulers: weakref.WeakValueDictionary[int, Scheduler] = weakref.WeakValueDictionary()
+
+
+def scheduler_of(context: restate.Context) -> Scheduler:
+    if isinstance(context, Features):
+        return context._scheduler
+    return _schedulers.setdefault(id(context), Scheduler(context))
+
+
+@overload
+def extend(context: restate.WorkflowContext) -> WorkflowContext: ...
+@overload
+def extend(context: restate.WorkflowSharedContext) -> WorkflowSharedContext: ...
+@overload
+def extend(context: restate.ObjectContext) -> ObjectContext: ...
+@overload
+def extend(context: restate.ObjectSharedContext) -> ObjectSharedContext: ...
+@overload
+def extend(context: restate.Context) -> Context: ...
+def extend(context: restate.Context) -> object:
+    """Adds the features of Stet to a plain context of the SDK, which stays unchanged."""
+    return _Extension(scheduler_of(context))

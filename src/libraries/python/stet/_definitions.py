@@ -1,0 +1,264 @@
+"""Defines services, objects and workflows of the SDK from typed options."""
+
+import functools
+import inspect
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractAsyncContextManager
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any, Concatenate, Generic, Literal, TypeVar, Unpack, overload
+
+import restate
+from restate import InvocationRetryPolicy, TerminalError
+from restate.serde import Serde
+
+from . import _hints
+from ._context import (
+    Context,
+    ObjectContext,
+    ObjectSharedContext,
+    WorkflowContext,
+    WorkflowSharedContext,
+    extend,
+    scheduler_of,
+)
+from ._json import TypedSerde
+from ._limit import Unit
+from ._metadata import CALL_OPTIONS, CallOptions, ScopeRule, call_metadata, metadata
+from ._state import Field
+
+_Result = Awaitable[object]
+Handler = TypeVar("Handler", bound=Callable[Concatenate[Context, ...], _Result])
+Exclusive = TypeVar("Exclusive", bound=Callable[Concatenate[ObjectContext, ...], _Result])
+Shared = TypeVar("Shared", bound=Callable[Concatenate[ObjectSharedContext, ...], _Result])
+Main = TypeVar("Main", bound=Callable[Concatenate[WorkflowContext, ...], _Result])
+Other = TypeVar("Other", bound=Callable[Concatenate[WorkflowSharedContext, ...], _Result])
+
+
+class _Options(CallOptions[Unit], Generic[Unit], total=False):
+    """Adds the options that the SDK has for both services and handlers."""
+
+    metadata: Mapping[str, str]
+    inactivity_timeout: timedelta
+    abort_timeout: timedelta
+    journal_retention: timedelta
+    ingress_private: bool
+    invocation_retry_policy: InvocationRetryPolicy
+    invocation_context_managers: list[Callable[[], AbstractAsyncContextManager[None]]]
+
+
+class _ServiceOptions(_Options[Unit], Generic[Unit], total=False):
+    description: str
+    idempotency_retention: timedelta
+
+
+class _HandlerOptions(_Options[Unit], Generic[Unit], total=False):
+    accept: str
+    content_type: str
+    input_serde: Serde[Any]
+    output_serde: Serde[Any]
+
+
+@dataclass(frozen=True)
+class _WrongInput:
+    problem: str
+
+
+class _InputSerde(TypedSerde[object]):
+    """Passes a wrong input on to the handler's wrapper, since the SDK would answer it with 500."""
+
+    def deserialize(self, buf: bytes) -> object:
+        try:
+            return super().deserialize(buf)
+        except (ValueError, RecursionError) as error:
+            return _WrongInput(str(error))
+
+
+class _Definition:
+    """Holds a definition of the SDK, which `restate.app` serves."""
+
+    _sdk: restate.Service | restate.VirtualObject | restate.Workflow
+
+    def __init__(
+        self, kind: Any, name: str, settings: Mapping[str, Any], options: Mapping[str, Any]
+    ) -> None:
+        self.name = name
+        self._on_expiry = settings.get("on_expiry")
+        own, others = _split(options)
+        others["metadata"] = {**others.get("metadata", {}), **metadata(**settings, **own)}
+        self._sdk = kind(name, **others)
+
+    def __restate_services__(self) -> Iterable[restate.Servable]:
+        if self._on_expiry is not None and self._on_expiry not in self._sdk.handlers:
+            raise TypeError(f'on_expiry: {self.name} has no handler "{self._on_expiry}"')
+        return (self._sdk,)
+
+    def _decorator(
+        self, register: Callable[..., Any], name: str | None, options: Mapping[str, Any]
+    ) -> Callable[[Any], Any]:
+        if callable(name):
+            raise TypeError(f"A handler of {self.name} lacks the parentheses of its decorator")
+
+        def decorate(function: Any) -> Any:
+            owner = f"The handler {self.name}/{name or function.__name__}"
+            signature = inspect.signature(function, eval_str=True)
+            inputs = [each.annotation for each in signature.parameters.values()][1:]
+            if len(inputs) > 1 or not inspect.iscoroutinefunction(function):
+                raise TypeError(f"{owner} must be async, and take a context and at most one input")
+            input_type, output_type = (*inputs, None)[0], signature.return_annotation
+            own, others = _split(options)
+            of_calls = call_metadata(own, input_type, output_type, owner)
+            others["metadata"] = {**others.get("metadata", {}), **of_calls}
+            if "input_serde" not in others:
+                _hints.require_readable(input_type, f"{owner} has no input_serde, and its input")
+                others["input_serde"] = _InputSerde(input_type)
+            if "output_serde" not in others:
+                _hints.require_readable(output_type, f"{owner} has no output_serde, and its result")
+                others["output_serde"] = TypedSerde(output_type)
+            return register(name=name, **others)(_with_features(function))
+
+        return decorate
+
+
+def _with_features(function: Callable[..., _Result]) -> Callable[..., _Result]:
+    @functools.wraps(function)
+    async def handler(context: restate.Context, *given: object) -> object:
+        if given and isinstance(given[0], _WrongInput):
+            raise TerminalError(f"The input is wrong: {given[0].problem}", 400)
+        scheduler = scheduler_of(context)
+        try:
+            result = await function(extend(context), *given)
+        except (Exception, BaseExceptionGroup):
+            scheduler.require_running()
+            raise
+        scheduler.require_running()
+        return result
+
+    return handler
+
+
+def _split(options: Mapping[str, Any]) -> tuple[Any, dict[str, Any]]:
+    """Separates the options of Stet from those of the SDK."""
+    own = {name: value for name, value in options.items() if name in CALL_OPTIONS}
+    return own, {name: value for name, value in options.items() if name not in own}
+
+
+class Service(_Definition):
+    """Like `restate.Service`. By default, each call needs a scope, and reaches only its own."""
+
+    _sdk: restate.Service
+
+    def __init__(
+        self, name: str, *, scope: ScopeRule = "confined", **options: Unpack[_ServiceOptions[Unit]]
+    ) -> None:
+        super().__init__(restate.Service, name, {"scope": scope}, options)
+
+    def handler(
+        self,
+        name: str | None = None,
+        *,
+        idempotency_retention: timedelta | None = None,
+        **options: Unpack[_HandlerOptions[Unit]],
+    ) -> Callable[[Handler], Handler]:
+        """Adds a handler, and checks the templates of its options against its annotations."""
+        register = functools.partial(self._sdk.handler, idempotency_retention=idempotency_retention)
+        return self._decorator(register, name, options)
+
+
+class VirtualObject(_Definition):
+    """Like `restate.VirtualObject`. By default, each call needs a scope, and reaches only its own.
+
+    Args:
+        index: The parts of the state by which `list` selects and sorts, up to 8.
+        expires_after: Stet removes the state of an object that nobody has written for this long.
+        on_expiry: The name of the exclusive handler that runs before an object expires.
+    """
+
+    _sdk: restate.VirtualObject
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        scope: ScopeRule = "confined",
+        index: Sequence[Field[Any]] = (),
+        expires_after: timedelta | Literal["never"] | None = None,
+        on_expiry: str | None = None,
+        state_preload: bool | list[str] | None = None,
+        **options: Unpack[_ServiceOptions[Unit]],
+    ) -> None:
+        self.index = index
+        expiry = {"expires_after": expires_after, "on_expiry": on_expiry}
+        kind = functools.partial(restate.VirtualObject, state_preload=state_preload)
+        super().__init__(kind, name, {"scope": scope, "index": index, **expiry}, options)
+
+    @overload
+    def handler(
+        self,
+        name: str | None = None,
+        *,
+        kind: Literal["exclusive"] = "exclusive",
+        idempotency_retention: timedelta | None = None,
+        state_preload: bool | list[str] | None = None,
+        **options: Unpack[_HandlerOptions[Unit]],
+    ) -> Callable[[Exclusive], Exclusive]: ...
+    @overload
+    def handler(
+        self,
+        name: str | None = None,
+        *,
+        kind: Literal["shared"],
+        idempotency_retention: timedelta | None = None,
+        state_preload: bool | list[str] | None = None,
+        **options: Unpack[_HandlerOptions[Unit]],
+    ) -> Callable[[Shared], Shared]: ...
+    def handler(self, name: str | None = None, **options: Any) -> Callable[[Any], Any]:
+        """Adds a handler, and checks the templates of its options against its annotations."""
+        return self._decorator(self._sdk.handler, name, options)
+
+
+class Workflow(_Definition):
+    """Like `restate.Workflow`. By default, each call needs a scope, and reaches only its own.
+
+    Args:
+        index: The parts of the state by which `list` selects and sorts, up to 8.
+    """
+
+    _sdk: restate.Workflow
+
+    def __init__(
+        self,
+        name: str,
+        *,
+        scope: ScopeRule = "confined",
+        index: Sequence[Field[Any]] = (),
+        state_preload: bool | list[str] | None = None,
+        **options: Unpack[_ServiceOptions[Unit]],
+    ) -> None:
+        self.index = index
+        kind = functools.partial(restate.Workflow, state_preload=state_preload)
+        super().__init__(kind, name, {"scope": scope, "index": index}, options)
+
+    def main(
+        self,
+        name: str | None = None,
+        *,
+        workflow_retention: timedelta | None = None,
+        state_preload: bool | list[str] | None = None,
+        **options: Unpack[_HandlerOptions[Unit]],
+    ) -> Callable[[Main], Main]:
+        """Adds the handler that runs once for each key."""
+        more = {"workflow_retention": workflow_retention, "state_preload": state_preload}
+        return self._decorator(self._sdk.main, name, {**options, **more})
+
+    def handler(
+        self,
+        name: str | None = None,
+        *,
+        idempotency_retention: timedelta | None = None,
+        state_preload: bool | list[str] | None = None,
+        **options: Unpack[_HandlerOptions[Unit]],
+    ) -> Callable[[Other], Other]:
+        """Adds a shared handler."""
+        more = {"idempotency_retention": idempotency_retention, "state_preload": state_preload}
+        return self._decorator(self._sdk.handler, name, {**options, **more})

@@ -1,0 +1,145 @@
+"""A handler's calls of the built-in service `stet.limits`: permits for steps, and budgets."""
+
+import hashlib
+import json
+import logging
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any, Generic, Literal, TypedDict, TypeVar
+
+import restate
+from restate import TerminalError
+
+from ._durations import print_duration
+from ._json import encode, present, read
+from ._limit import PATH_PART, Amounts, Limit, Unit, checked_amounts, keys_of, require_published
+from ._metadata import Priority
+from ._scheduler import Operation, call
+
+T = TypeVar("T")
+
+LIMITS = "stet.limits"
+_HASH_DIGITS = 32
+_logger = logging.getLogger("stet")
+_logger.addFilter(restate.RestateLoggingFilter())
+
+
+@dataclass(frozen=True)
+class BudgetStatus:
+    """The state of a budget in its current period."""
+
+    level: str
+    """The level that has the budget, such as `model/acme`."""
+    unit: str
+    amount: int
+    left: int
+    per: Literal["hour", "day", "month"]
+    resets_at: datetime
+
+
+class LimitError(TerminalError):
+    """A limit has refused a step. If the handler does not catch this, its caller gets a 429."""
+
+    budget: BudgetStatus | None
+    """The budget that is spent. It is None if the step has waited too long, or too many wait."""
+
+    def __init__(self, refusal: TerminalError, tenant: str | None = None) -> None:
+        """`tenant` is the scope of the call, whose caller may get the message and the metadata."""
+        message, metadata = refusal.message, dict(refusal.metadata or {})
+        budget = json.loads(metadata.get("budget", "null"))
+        self.budget = read(BudgetStatus | None, budget)
+        if budget is not None and (*budget["level"].split("/"), None)[1] != tenant:
+            # The remainder of a shared budget would tell a tenant how much the others use.
+            level, resets_at = budget["level"], budget["resets_at"]
+            message = f'The budget of the limit "{level}" is spent until {resets_at}'
+            del metadata["budget"]
+        super().__init__(message, refusal.status_code, metadata)
+
+
+class PermitOptions(TypedDict, Generic[T, Unit], total=False):
+    limit: Limit[Unit]
+    """The step takes a permit of this limit before it runs, and gives it back when it has ended."""
+    cost: Amounts[Unit]
+    """What the step reserves. Each retry reserves it again, and a step that fails keeps it."""
+    used: Callable[[T], Mapping[Unit, int | None]]
+    """Reads from the step's result what it has really used, which replaces its cost."""
+    priority: Priority
+    max_wait: timedelta
+    """The step fails with a `LimitError` if it has no permit after this time."""
+
+
+PERMIT_OPTIONS = frozenset(PermitOptions.__annotations__)
+
+
+def with_permit(
+    context: restate.Context, options: PermitOptions[T, Any], step: Operation[T]
+) -> Operation[T]:
+    """Runs a step under its limit, if it has one."""
+    limit = options.get("limit")
+    if limit is None:
+        if PERMIT_OPTIONS & set(options):
+            raise TypeError("cost, used, priority and max_wait need the option limit")
+        return (yield from step)
+    cost, used = checked_amounts(limit, options.get("cost", {}), "cost"), options.get("used")
+    parameter = present(
+        limit=path_of(context, limit),
+        cost={unit: math.ceil(amount) for unit, amount in cost.items()},
+        priority=options.get("priority"),
+        max_wait=print_duration(options.get("max_wait"), "max_wait"),
+    )
+    try:
+        permit = yield from call(context, LIMITS, "acquire", parameter)
+    except TerminalError as error:
+        if error.status_code == 429:
+            raise LimitError(error, context.request().scope) from None
+        raise
+    # This is no `finally`, which would also run when Python discards an attempt's generator.
+    try:
+        result = yield from step
+    except Exception:
+        context.generic_send(LIMITS, "release", encode({"permit": permit}))
+        raise
+    amounts = None if used is None else _read_used(limit, lambda: used(result))
+    context.generic_send(LIMITS, "release", encode(present(permit=permit, used=amounts)))
+    return result
+
+
+def _read_used(limit: Limit[Any], used: Callable[[], Mapping[str, object]]) -> dict[str, object]:
+    """An amount that cannot be read becomes null. The permit then keeps its cost.
+
+    Raising would lose a result that is paid for.
+    """
+    try:
+        amounts = dict(used())
+        encode(amounts)
+    except Exception:
+        _logger.warning("The option used has failed, so the step keeps its cost", exc_info=True)
+        amounts = {}
+    return {unit: amounts.get(unit) for unit in limit.units}
+
+
+def lowest_budget(answer: Any, unit: str) -> BudgetStatus | None:
+    """Returns the budget in this unit that has the least left, on any level of the limit."""
+    budgets = [read(BudgetStatus, each) for each in answer["budgets"] if each["unit"] == unit]
+    lowest: BudgetStatus | None = min(budgets, key=lambda budget: budget.left, default=None)
+    return lowest
+
+
+def path_of(context: restate.Context, limit: Limit[Any]) -> str:
+    """Each key stays one part of the path, so a slash in a user's text selects no other counter."""
+    require_published(limit)
+    keys = keys_of(limit, lambda: context.request().scope or "")
+    if all(isinstance(key, str) and key for key in keys):
+        return "/".join([limit.name, *map(_as_path_part, keys)])
+    problem = "this call has no scope" if limit.keys is None else "a key is empty or no string"
+    raise TerminalError(f"The limit {limit.name} counts each tenant or key, and {problem}", 400)
+
+
+def _as_path_part(key: str) -> str:
+    """Hashes a key as Stet does, which replaces half of a surrogate pair with U+FFFD."""
+    if PATH_PART.fullmatch(key):
+        return key
+    text = key.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+    return hashlib.sha256(text.encode()).hexdigest()[:_HASH_DIGITS]

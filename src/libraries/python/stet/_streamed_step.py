@@ -1,0 +1,82 @@
+"""A step that writes a draft to a stream: its journal entries, and each of its runs."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import restate
+from restate import RunOptions, TerminalError
+
+from ._draft_writer import DraftWriter, FinalRefusalError
+from ._ingress_url import find_ingress_url
+from ._scheduler import CancelledError, Operation, call
+from ._steps import Action, run_options_of, run_step
+
+STREAMS = "stet.streams"
+#: An offset that no stream has. A read from it returns at once, and changes nothing.
+_NO_OFFSET = "9000000000000000_0000000000000000"
+
+
+def streamed_step(
+    context: restate.Context,
+    stream: str,
+    action: Action,
+    draft_options: Mapping[str, object],
+    options: RunOptions[Any],
+) -> Operation[Any]:
+    """Opens the stream's writer, runs the step, and commits its draft or abandons it."""
+
+    def ask(handler: str, **parameter: object) -> Operation[Any]:
+        return call(context, STREAMS, handler, parameter, stream)
+
+    def write() -> Operation[Any]:
+        return run_step(context, action.name, lambda: _write_draft(context, begin, action), options)
+
+    try:
+        begin = (yield from ask("open", **draft_options))["begin"]
+    except CancelledError:
+        # The stream has still opened this step's writer. If it refuses instead, the step must not
+        # abandon anything: an open writer would belong to another step.
+        yield from ask("abandon")
+        raise
+    try:
+        written = yield from write()
+        if "refusal" in written and not written["hasBegun"]:
+            # After a restart from a journal prefix, the step may run before the stream has reopened
+            # its writer. The stream answers this dummy read only afterwards.
+            try:
+                yield from ask("read", offset=_NO_OFFSET)
+            except TerminalError as error:
+                if isinstance(error, CancelledError):
+                    raise
+            written = yield from write()
+        if "refusal" in written:
+            yield from _fail(context, action.name, written["refusal"])
+    except TerminalError:
+        yield from ask("abandon")
+        raise
+    yield from ask("commit", draft=written["draft"], messages=written["messages"])
+    return action.read(written.get("result"))
+
+
+async def _write_draft(context: restate.Context, begin: str, action: Action) -> dict[str, object]:
+    # Only a run needs the address: `stet replay` sends none.
+    writer = DraftWriter(find_ingress_url(context.request().attempt_headers))
+    draft = None
+    try:
+        draft = await writer.begin(begin)
+        result = await writer.write(lambda: action.perform(writer))
+    except FinalRefusalError as refusal:
+        # The refusal becomes the result. A retry would repeat costly work, and be refused again.
+        return {"refusal": str(refusal), "hasBegun": draft is not None}
+    finally:
+        writer.end()
+    return {"result": result, "draft": draft, "messages": writer.count}
+
+
+def _fail(context: restate.Context, name: str, message: str) -> Operation[Any]:
+    """Records the failure as a step, as the library for TypeScript does."""
+
+    async def fail() -> None:
+        raise TerminalError(message)
+
+    return run_step(context, f"{name}: refused", fail, run_options_of({}))

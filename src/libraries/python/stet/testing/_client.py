@@ -1,0 +1,157 @@
+"""Calls handlers and reads streams as a client of the ingress does."""
+
+from __future__ import annotations
+
+import builtins
+import json
+import time
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, TypeVarTuple, overload
+from urllib.parse import quote, urlencode
+
+from restate.handler import Handler, handler_from_callable
+
+from .._json import encode, read
+from .._limit import Limit, Unit
+from .._lists import ListPage
+from .._permits import BudgetStatus, lowest_budget
+from ._requests import TIMEOUT_SECONDS, Response, StetError, request
+
+if TYPE_CHECKING:
+    from typing_extensions import TypeForm
+
+    from .._definitions import VirtualObject, Workflow
+
+T = TypeVar("T")
+Input = TypeVarTuple("Input")
+
+#: A stream that does not exist yet cannot be waited for, so `follow` asks again after this time.
+_POLL_SECONDS = 0.02
+
+
+@dataclass(frozen=True)
+class Call(Generic[T]):
+    """An invocation that a test has started."""
+
+    id: str
+    _client: Client
+    _read: Callable[[bytes], T]
+
+    def result(self) -> T:
+        """Waits for the result. Raises a `StetError` if the handler has failed."""
+        return self._read(request("GET", f"{self._client.ingress}/restate/attach/{self.id}").body)
+
+    def cancel(self) -> None:
+        request("PATCH", f"{self._client.admin}/invocations/{self.id}/cancel")
+
+    def kill(self) -> None:
+        request("PATCH", f"{self._client.admin}/invocations/{self.id}/kill")
+
+
+class Client:
+    """Acts for one tenant, or for none. Its methods block, and raise `StetError`."""
+
+    def __init__(self, ingress: str, admin: str, tenant: str | None) -> None:
+        self.ingress = ingress
+        self.admin = admin
+        self._tenant = None if tenant is None else quote(tenant, safe="")
+
+    def call(
+        self, handler: Callable[[Any, *Input], Awaitable[T]], *input: *Input, key: str | None = None
+    ) -> T:
+        """Calls a handler, and returns its result. Objects and workflows need a `key`."""
+        result: T = _reader_of(handler)(self._invoke("call", handler, input, key).body)
+        return result
+
+    def send(
+        self, handler: Callable[[Any, *Input], Awaitable[T]], *input: *Input, key: str | None = None
+    ) -> Call[T]:
+        """Starts a handler, so that the test can let time pass before it asks for the result."""
+        answer = self._invoke("send", handler, input, key).json()
+        return Call(answer["invocationId"], self, _reader_of(handler))
+
+    def budget(self, limit: Limit[Unit], unit: Unit | Literal["calls"]) -> BudgetStatus | None:
+        """Returns this tenant's budget of a limit that has `each`."""
+        if self._tenant is None:
+            raise TypeError("Only the client of a tenant has a budget")
+        answer = request("GET", self._url_of("stet.limits", limit.name)).json()
+        return lowest_budget(answer, unit)
+
+    @overload
+    def messages(self, stream: str) -> builtins.list[str]: ...
+    @overload
+    def messages(self, stream: str, message_type: TypeForm[T]) -> builtins.list[T]: ...
+    def messages(self, stream: str, message_type: object = str) -> builtins.list[Any]:
+        """Returns the committed messages of a stream."""
+        messages: list[Any] = []
+        offset = "-1"
+        while True:
+            page = self._read(stream, TIMEOUT_SECONDS, offset=offset, view="committed")
+            messages += [read(message_type, each) for each in page.json()]
+            if "stream-up-to-date" in page.headers:
+                return messages
+            offset = page.headers["stream-next-offset"]
+
+    @overload
+    def follow(self, stream: str) -> Iterator[builtins.list[str]]: ...
+    @overload
+    def follow(self, stream: str, message_type: TypeForm[T]) -> Iterator[builtins.list[T]]: ...
+    def follow(self, stream: str, message_type: object = str) -> Iterator[builtins.list[Any]]:
+        """Yields all messages that a page would show, whenever they change, also during a step.
+
+        It waits for the stream to exist, ends when that is closed, and fails after a minute.
+        """
+        messages: list[Any] = []
+        offset = "-1"
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        while (left := deadline - time.monotonic()) > 0:
+            try:
+                page = self._read(stream, left, offset=offset, live="long-poll")
+            except StetError as error:
+                if error.status != 404 or offset != "-1":
+                    raise
+                time.sleep(_POLL_SECONDS)
+                continue
+            offset = page.headers["stream-next-offset"]
+            received = json.loads(page.body or b"[]")
+            for each in received:
+                if isinstance(each, dict) and each.get("stet") == "reset":
+                    del messages[max(0, len(messages) - each["drop"]) :]
+                else:
+                    messages.append(read(message_type, each))
+            if received:
+                yield messages.copy()
+            if page.headers.get("stream-closed") == "true":
+                return
+        raise TimeoutError(f"The stream {stream} has not ended in time. It has {messages[-5:]}")
+
+    def list(self, definition: VirtualObject | Workflow) -> ListPage:
+        """Returns the first 1,000 objects or workflows of a definition that has an `index`."""
+        url = self._url_of("stet.objects", definition.name)
+        page: ListPage = read(ListPage, request("POST", url, encode({"limit": 1_000})).json())
+        return page
+
+    def _read(self, stream: str, timeout: float, **query: str) -> Response:
+        url = f"{self._url_of('stet.streams', stream)}?{urlencode(query)}"
+        return request("GET", url, timeout=timeout)
+
+    def _url_of(self, service: str, name: str) -> str:
+        scope = "" if self._tenant is None else f"@{self._tenant}/"
+        return f"{self.ingress}/{service}/{scope}{quote(name)}"
+
+    def _invoke(self, way: str, function: Any, input: tuple[Any, ...], key: str | None) -> Response:
+        handler: Handler[Any, Any] = handler_from_callable(function)
+        service, io = handler.service_tag, handler.handler_io
+        if (key is None) != (service.kind == "service"):
+            raise TypeError(f"Give a key for objects and workflows, and none for {service.name}")
+        parts = [service.name, *([] if key is None else [key]), handler.name]
+        scope = "" if self._tenant is None else f"scope/{self._tenant}/"
+        path = "/".join(quote(part, safe="") for part in parts)
+        body = io.input_serde.serialize(*input) if input else b""
+        content_type = "application/json" if "*" in io.accept else io.accept
+        return request("POST", f"{self.ingress}/restate/{scope}{way}/{path}", body, content_type)
+
+
+def _reader_of(function: Any) -> Callable[[bytes], Any]:
+    return handler_from_callable(function).handler_io.output_serde.deserialize
