@@ -95,7 +95,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "python",
-    tools: ["node22", "npm10", "python3.10"],
+    tools: ["node22", "npm10", "python3.11"],
     from: packForNpm,
     commands:
       'npm install --global --prefix "$PWD/global" "$STET" && stet new shop --language python',

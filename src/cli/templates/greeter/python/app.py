@@ -20,6 +20,9 @@ async def greet(context: restate.Context, name: str) -> str:
     return f"{greeting} {name}!"
 
 
+app = restate.app([greeter])
+
+
 async def main() -> None:
     ended = asyncio.Event()
 
@@ -29,7 +32,8 @@ async def main() -> None:
 
     config = Config()
     config.bind = [f"127.0.0.1:{os.environ.get('PORT', '9080')}"]
-    await serve(restate.app([greeter]), config, shutdown_trigger=wait_for_end)
+    await serve(app, config, shutdown_trigger=wait_for_end)
 
 
-asyncio.run(main())
+if __name__ == "__main__":
+    asyncio.run(main())

@@ -1,0 +1,172 @@
+"""The agent. Each conversation is an object of a tenant, with one stream that its pages follow."""
+
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Literal
+
+import stet
+from restate import TerminalError
+
+from events import Approval, Decision, End, Event, Outcome, Question, Start, Text
+from model import Message, ask_model, estimate_tokens
+
+QUESTION_CHARACTERS_MAX = 2_000
+# The model sees only the latest messages, so a long conversation does not cost ever more.
+HISTORY_MESSAGES_MAX = 20
+
+# Tenants take fair turns at the model, and each has a budget. A 429 holds all of them back.
+model = stet.limit(
+    "model",
+    concurrency=20,
+    each=stet.Rule(
+        concurrency=3, budget=stet.Budget(100_000, "tokens", per="month"), when_spent="refuse"
+    ),
+)
+
+
+@dataclass(frozen=True)
+class Turn:
+    """The turn that is being answered. Its text is in the stream, after `offset`."""
+
+    id: str
+    invocation: str
+    offset: str
+
+
+TITLE = stet.State("title", str)
+TOUCHED = stet.State("touched", float)
+HISTORY = stet.State("history", list[Message])
+TURN = stet.State("turn", Turn)
+
+chat = stet.VirtualObject(
+    "Chat", index=[TITLE, TOUCHED], expires_after=timedelta(days=30), on_expiry="forget"
+)
+
+
+@chat.handler(kind="shared")
+async def watch(ctx: stet.ObjectSharedContext) -> stet.SharedStream:
+    """Returns an address at which a page follows this conversation, for an hour."""
+    return await events_of(ctx).share()
+
+
+@chat.handler(kind="shared")
+async def ask(ctx: stet.ObjectSharedContext, text: str) -> None:
+    """Shows a question at once. Its answer waits for the earlier ones."""
+    if not text.strip() or len(text) > QUESTION_CHARACTERS_MAX:
+        raise TerminalError(f"A question needs 1 to {QUESTION_CHARACTERS_MAX} characters.", 400)
+    question = Question(str(ctx.uuid()), text)
+    await events_of(ctx).append(question)
+    ctx.object_send(answer, ctx.key(), question)
+
+
+@chat.handler(kind="shared")
+async def stop(ctx: stet.ObjectSharedContext, id: str) -> None:
+    """Stops this turn, if it is still being answered."""
+    turn = await ctx.get(TURN)
+    if turn and turn.id == id:
+        ctx.cancel_invocation(turn.invocation)
+
+
+@chat.handler(ingress_private=True)
+async def answer(ctx: stet.ObjectContext, question: Question) -> None:
+    # `tidy` runs after this handler, even if that is stopped or killed. If this question was
+    # queued before the last turn's `tidy`, it ends that turn itself.
+    ctx.object_send(tidy, ctx.key(), None)
+    await end_turn(ctx, "stopped")
+    # A retry that the budget cannot pay for would wait until next month.
+    ctx.object_send(stop, ctx.key(), question.id, send_delay=timedelta(minutes=5))
+
+    events = events_of(ctx)
+    end = await events.create(ttl=timedelta(days=31), max_bytes=2_000_000)
+    ctx.set(TURN, Turn(question.id, ctx.request().id, end.offset))
+    ctx.set(TITLE, await ctx.get(TITLE) or question.text[:60])
+    ctx.set(TOUCHED, await ctx.time())
+    history = await remember(ctx, Message("user", question.text))
+    await events.append(Start(question.id))
+    try:
+        reply = await events.run(
+            "ask the model",
+            ask_model,
+            history,
+            limit=model,
+            cost={"tokens": estimate_tokens(history)},
+            used=lambda reply: {"tokens": reply.tokens},
+            keep=True,
+            max_attempts=3,
+        )
+    except stet.CancelledError:
+        raise
+    except TerminalError as error:
+        if isinstance(error, stet.LimitError) and error.budget:
+            await end_turn(ctx, "refused", error.budget.resets_at)
+        else:
+            await end_turn(ctx, "failed")
+        raise
+    for order in reply.refunds:
+        ctx.object_send(refund, ctx.key(), order)
+    await end_turn(ctx, "answered")
+
+
+@chat.handler(ingress_private=True)
+async def tidy(ctx: stet.ObjectContext) -> None:
+    await end_turn(ctx, "stopped")
+
+
+@chat.handler(kind="shared", ingress_private=True)
+async def refund(ctx: stet.ObjectSharedContext, order: int) -> None:
+    """Waits for a person. It is shared, so the conversation goes on meanwhile."""
+    events, id = events_of(ctx), str(ctx.uuid())
+    choice = await ctx.approval(
+        f"Refund order {order}?",
+        Literal["Approve", "Decline"],
+        timeout=timedelta(days=1),
+        # Whoever has a link can use it. To ask a manager instead, mail the links in `send`.
+        show=lambda it: events.append(Approval(id, it.title, dict(it.links.items()))),
+    )
+    if choice == "Approve":
+        # A step may run twice, so give your payment provider `id` as its idempotency key.
+        await ctx.step(
+            "refund", lambda: print(f"Refunding order {order} of {ctx.tenant}", flush=True)
+        )
+    outcomes = {"Approve": "was refunded", "Decline": "was declined"}
+    text = f"Order {order} {outcomes[choice] if choice else 'was not approved in time'}."
+    ctx.object_send(note, ctx.key(), text)
+    await events.append(Decision(id, text))
+
+
+@chat.handler(ingress_private=True)
+async def note(ctx: stet.ObjectContext, text: str) -> None:
+    """Tells the model what has happened outside of a turn."""
+    await remember(ctx, Message("system", text))
+
+
+@chat.handler(ingress_private=True)
+async def forget(ctx: stet.ObjectContext) -> None:
+    await events_of(ctx).delete()
+
+
+def events_of(ctx: stet.ObjectContext | stet.ObjectSharedContext) -> stet.Stream[Event]:
+    return ctx.stream(f"chat/{ctx.key()}", Event)
+
+
+async def end_turn(
+    ctx: stet.ObjectContext, outcome: Outcome, resets_at: datetime | None = None
+) -> None:
+    """Ends the open turn, if there is one. The history gets the text that pages have shown."""
+    turn = await ctx.get(TURN)
+    if turn is None:
+        return
+    history = await ctx.get(HISTORY) or []
+    events = await events_of(ctx).messages(turn.offset)
+    content = "".join(event.text for event in events if isinstance(event, Text))
+    # Nothing is awaited until the end is appended, so a late stop cannot end the turn twice.
+    if content:
+        ctx.set(HISTORY, [*history, Message("assistant", content)])
+    ctx.clear(TURN)
+    await events_of(ctx).append(End(turn.id, outcome, resets_at))
+
+
+async def remember(ctx: stet.ObjectContext, message: Message) -> list[Message]:
+    history = [*(await ctx.get(HISTORY) or []), message][-HISTORY_MESSAGES_MAX:]
+    ctx.set(HISTORY, history)
+    return history

@@ -1,0 +1,138 @@
+"""Runs the handlers against a test server, whose time the tests control."""
+
+from datetime import timedelta
+from typing import TypeVar
+
+import httpx2
+import pytest
+from stet.testing import Client, Server, StetError
+
+import mock_model
+from chat import TITLE, ask, chat, model, stop
+from events import Approval, Decision, End, Event, Start, Text
+
+KEY = "first"
+T = TypeVar("T")
+
+
+@pytest.fixture
+def acme(stet_server: Server, monkeypatch: pytest.MonkeyPatch) -> Client:
+    """A tenant whose questions go to the mock, also if OPENAI_API_KEY is set."""
+    client = httpx2.AsyncClient(base_url="http://mock", transport=mock_model.transport)
+    monkeypatch.setattr("model.client", client)
+    return stet_server.tenant("acme")
+
+
+def until(tenant: Client, kind: type[T], count: int = 1) -> tuple[T, str]:
+    """Waits for an event of this kind, and returns it with the text of the latest turn."""
+    for events in tenant.follow(f"chat/{KEY}", Event):
+        found = [event for event in events if isinstance(event, kind)]
+        if len(found) >= count:
+            start = max(index for index, event in enumerate(events) if isinstance(event, Start))
+            return found[count - 1], "".join(
+                it.text for it in events[start:] if isinstance(it, Text)
+            )
+    raise AssertionError(f"No {kind.__name__} has come")
+
+
+def test_answers_charges_and_lists_for_its_tenant_alone(stet_server: Server, acme: Client) -> None:
+    acme.call(ask, "Repeat that", key=KEY)
+
+    assert until(acme, End)[1] == "I have said nothing yet."
+    budget = acme.budget(model, "tokens")
+    assert budget
+    assert budget.left < budget.amount
+    assert [each[TITLE] for each in acme.list(chat).objects] == ["Repeat that"]
+    assert stet_server.tenant("globex").list(chat).objects == []
+
+
+def test_after_a_stop_the_model_sees_the_text_that_the_page_has_kept(acme: Client) -> None:
+    acme.call(ask, "Tell me a story", key=KEY)
+    acme.call(ask, "Repeat that", key=KEY)
+    until(acme, Text, 2)
+
+    acme.call(stop, until(acme, Start)[0].id, key=KEY)
+
+    assert until(acme, End)[0].outcome == "stopped"
+    _, text = until(acme, End, 2)
+    assert text.startswith("I said: A parcel")
+    assert "The end" not in text
+
+
+def test_an_approval_does_not_hold_up_the_next_question(acme: Client) -> None:
+    acme.call(ask, "Refund order 7", key=KEY)
+    approval, _ = until(acme, Approval)
+
+    acme.call(ask, "Repeat that", key=KEY)
+    assert until(acme, End, 2)[0].outcome == "answered"
+    httpx2.post(approval.links["Approve"], trust_env=False).raise_for_status()
+
+    assert until(acme, Decision)[0].text == "Order 7 was refunded."
+
+
+def test_a_refund_that_nobody_approves_ends_after_a_day(stet_server: Server, acme: Client) -> None:
+    acme.call(ask, "Refund order 8", key=KEY)
+    until(acme, Approval)
+
+    stet_server.advance(timedelta(hours=25))
+
+    assert until(acme, Decision)[0].text == "Order 8 was not approved in time."
+
+
+def test_a_model_that_keeps_failing_ends_only_the_turn(acme: Client) -> None:
+    acme.call(ask, "Please fail", key=KEY)
+    acme.call(ask, "Repeat that", key=KEY)
+
+    assert until(acme, End)[0].outcome == "failed"
+    assert until(acme, End, 2)[0].outcome == "answered"
+
+
+def test_a_spent_budget_says_when_it_resets(stet_server: Server, acme: Client) -> None:
+    acme.call(ask, "Write a novel", key=KEY)
+    acme.call(ask, "Repeat that", key=KEY)
+
+    end, _ = until(acme, End, 2)
+    budget = acme.budget(model, "tokens")
+    assert budget
+    assert end == End(end.id, "refused", budget.resets_at)
+
+    stet_server.set_rules({"model/acme": {"budgets": ["200000tokens/1mo"]}})
+    acme.call(ask, "Repeat that", key=KEY)
+    assert until(acme, End, 3)[0].outcome == "answered"
+
+
+def test_a_question_can_be_stopped_while_it_waits(stet_server: Server, acme: Client) -> None:
+    stet_server.set_rules({"model/acme": {"rates": ["1/1h"]}})
+    acme.call(ask, "Repeat that", key=KEY)
+    acme.call(ask, "Repeat that", key=KEY)
+
+    acme.call(stop, until(acme, Start, 2)[0].id, key=KEY)
+
+    end, text = until(acme, End, 2)
+    assert (end.outcome, text) == ("stopped", "")
+
+
+def test_a_retry_that_the_budget_cannot_pay_is_stopped(stet_server: Server, acme: Client) -> None:
+    stet_server.set_rules({"model/acme": {"budgets": ["1000tokens/1mo"], "when_spent": "refuse"}})
+    acme.call(ask, "Please fail", key=KEY)
+    until(acme, Start)
+
+    stet_server.advance(timedelta(minutes=6))
+
+    assert until(acme, End)[0].outcome == "stopped"
+
+
+def test_a_very_long_question_is_refused(acme: Client) -> None:
+    with pytest.raises(StetError, match="400"):
+        acme.call(ask, "?" * 2_001, key=KEY)
+
+
+def test_a_conversation_expires_with_its_stream(stet_server: Server, acme: Client) -> None:
+    acme.call(ask, "Repeat that", key=KEY)
+    until(acme, End)
+
+    stet_server.advance(timedelta(days=30, minutes=30))
+
+    assert acme.list(chat).objects == []
+    with pytest.raises(StetError, match="404"):
+        acme.messages(f"chat/{KEY}", Event)
