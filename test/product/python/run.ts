@@ -1,0 +1,127 @@
+// `make python`: checks the library for Python, the examples of its manual, and the templates.
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { delimiter, dirname, join } from "node:path";
+import process from "node:process";
+import { parseArgs } from "node:util";
+import { explainUsage, readFlags } from "#fixtures/usage-error";
+import { ROOT } from "../../../deploy/packages/places.ts";
+import { runCommand } from "../../../deploy/packages/run-command.ts";
+import { readCodeBlocks } from "../examples/code-blocks.ts";
+
+const HELP = `Usage: node test/product/python/run.ts
+
+Runs ruff and mypy --strict over the library for Python, its tests, the examples of its manual and
+the Python templates. Then pytest runs the library's tests, and those of the projects that
+"stet new" creates outside the checkout. "make python" installs the tools first.
+
+Exit code: 0 when everything holds, 1 otherwise, 2 on wrong usage.
+`;
+const HERE = import.meta.dirname;
+const LIBRARY = join(ROOT, "src", "libraries", "python");
+const BUILT = join(ROOT, ".build", "python");
+const MANUAL = join(BUILT, "manual");
+const TESTS = join(HERE, "tests");
+/** The pages whose Python blocks make up a module each. */
+const MODULES = { "library-python.md": "shop.py", "test-server.md": "test_shop.py" };
+/** The agent needs all that the greeter needs, so it is installed second, into the same place. */
+const TEMPLATES = ["greeter", "agent"];
+const PYTEST = ["-m", "pytest", "--quiet", "--tb=short", "-p", "no:cacheprovider"];
+
+const counts = { passed: 0, failed: 0 };
+const print = (line: string): void => void process.stdout.write(`${line}\n`);
+const tool = (name: string): string => join(BUILT, "tools", "bin", name);
+const sourcesOf = (template: string) => join(ROOT, "src", "cli", "templates", template, "python");
+
+/** Counts a check as one, or as the tests of pytest's summary. */
+async function check(name: string, run: () => Promise<string>): Promise<void> {
+  const [isOk, output] = await run().then(
+    (printed) => [true, printed] as const,
+    (error: Error) => [false, error.message] as const,
+  );
+  const summary = output.trim().split("\n").at(-1) ?? "";
+  const countOf = (word: string) => Number(new RegExp(`(\\d+) ${word}`).exec(summary)?.[1] ?? 0);
+  counts.passed += Math.max(countOf("passed"), isOk ? 1 : 0);
+  counts.failed += Math.max(countOf("failed") + countOf("error"), isOk ? 0 : 1);
+  print(isOk ? `ok  ${name}: ${summary}` : `${output}\nFAILED  ${name}: ${summary}`);
+}
+
+function writeManual(): void {
+  mkdirSync(MANUAL, { recursive: true });
+  const blocks = readCodeBlocks().filter(({ language }) => language === "python");
+  for (const [page, file] of Object.entries(MODULES)) {
+    const texts = blocks
+      .filter((block) => block.page.endsWith(page))
+      .map(({ text }) => text.trim());
+    if (texts.length === 0) throw new Error(`${page} has no example in Python`);
+    writeFileSync(join(MANUAL, file), `${texts.join("\n\n\n")}\n`);
+  }
+}
+
+async function checkSources(): Promise<void> {
+  const sources = [join(LIBRARY, "stet"), TESTS, MANUAL];
+  const all = [...sources, ...TEMPLATES.map(sourcesOf)];
+  const ruff = [
+    "--config",
+    join(HERE, "ruff.toml"),
+    "--no-cache",
+    "--no-respect-gitignore",
+    ...all,
+  ];
+  await check("ruff check", () => runCommand(tool("ruff"), ["check", ...ruff]));
+  await check("ruff format", () => runCommand(tool("ruff"), ["format", "--check", ...ruff]));
+  // Both templates have a module `app`, so they need a run each. The second uses the first's cache.
+  const mypy = ["--strict", "--cache-dir", join(BUILT, "mypy")];
+  const options = { folder: BUILT, variables: { MYPYPATH: LIBRARY } };
+  await check("mypy, the library and the agent", () =>
+    runCommand(tool("mypy"), [...mypy, ...sources, sourcesOf("agent")], options),
+  );
+  await check("mypy, the greeter", () =>
+    runCommand(tool("mypy"), [...mypy, sourcesOf("greeter")], options),
+  );
+}
+
+async function runTests(work: string): Promise<void> {
+  symlinkSync(join(ROOT, "src", "cli", "launcher.js"), join(work, "stet"));
+  const PATH = [work, dirname(process.execPath), process.env["PATH"]].join(delimiter);
+  const PYTHONPATH = [LIBRARY, MANUAL].join(delimiter);
+  const library = [...PYTEST, "-c", join(HERE, "pytest.ini"), TESTS, MANUAL];
+  await check("the library's tests", () =>
+    runCommand(tool("python"), library, { variables: { PATH, PYTHONPATH } }),
+  );
+  const python = join(work, "venv", "bin", "python");
+  await runCommand(tool("uv"), ["venv", "--python", tool("python"), join(work, "venv")]);
+  const pip = ["pip", "install", "--python", python];
+  const requirements = ["-r", "requirements.txt", "-c", join(HERE, "requirements.txt")];
+  for (const template of TEMPLATES) {
+    // The second project's tests start faster with the bytecode that those of the first leave.
+    const variables = { PATH, PYTHONDONTWRITEBYTECODE: "" };
+    const options = { folder: join(work, template), variables };
+    const flags = ["--template", template, "--language", "python", "--no-install"];
+    await check(`the tests of stet new --template ${template}`, async () => {
+      await runCommand("stet", ["new", options.folder, ...flags], { variables: { PATH } });
+      await runCommand(tool("uv"), [...pip, ...requirements], options);
+      return await runCommand(python, PYTEST, options);
+    });
+  }
+}
+
+async function main(): Promise<number> {
+  const { values } = readFlags(() => parseArgs({ options: { help: { type: "boolean" } } }));
+  if (values.help === true) {
+    print(HELP);
+    return 0;
+  }
+  writeManual();
+  await checkSources();
+  const work = mkdtempSync(join(tmpdir(), "stet-python-"));
+  try {
+    await runTests(work);
+  } finally {
+    rmSync(work, { recursive: true });
+  }
+  print(`${counts.passed} passed, ${counts.failed} failed`);
+  return counts.failed === 0 ? 0 : 1;
+}
+
+process.exit(await explainUsage(main));

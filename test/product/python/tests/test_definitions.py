@@ -1,0 +1,208 @@
+"""The metadata that the library writes, as a deployment's manifest has it."""
+
+import asyncio
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any
+
+import pytest
+import restate
+import stet
+
+from services import Order, count, paid, turns, users
+from shop import Reply, title
+
+MINUTE = timedelta(minutes=1)
+untyped: Any = stet
+
+
+@dataclass(frozen=True)
+class Cart:
+    user: str
+    orders: list[Order]
+    parent: "Cart | None" = None
+
+
+def discover(definition: restate.Servable) -> Any:
+    accept = (b"accept", b"application/vnd.restate.endpointmanifest.v4+json")
+    scope = {"type": "http", "path": "/discover", "http_version": "2", "headers": [accept]}
+    sent: asyncio.Queue[Any] = asyncio.Queue()
+    asyncio.run(restate.app([definition])(scope, None, sent.put))
+    sent.get_nowait()
+    return json.loads(sent.get_nowait()["body"])["services"][0]
+
+
+def rules_of(name: str) -> list[Any]:
+    rules = json.loads(stet.metadata()["stet.rules"])
+    return [rule for rule in rules if rule["pattern"].split("/")[0] == name]
+
+
+def test_a_limit_becomes_a_rule_for_each_of_its_levels() -> None:
+    stet.limit(
+        "whole",
+        concurrency=50,
+        rate=[stet.Rate(500, per=MINUTE, burst=5), stet.Rate(9_000, "tokens", per=1.5 * MINUTE)],
+        each=stet.Rule(
+            budget=stet.Budget(20_000, "tokens", per="month"),
+            when_spent="refuse",
+            time_zone="Asia/Tokyo",
+        ),
+        each_key=stet.Rule(budget=stet.Budget(3, per="hour"), max_wait=2 * MINUTE, max_waiting=0),
+    )
+
+    assert rules_of("whole") == [
+        {
+            "pattern": "whole",
+            "back_off_on": ["PROVIDER_BUSY"],
+            "concurrency": 50,
+            "rates": ["500/1m", "9000tokens/1m30s"],
+            "burst": ["5"],
+        },
+        {
+            "pattern": "whole/*",
+            "scoped": True,
+            "budgets": ["20000tokens/1mo"],
+            "when_spent": "refuse",
+            "time_zone": "Asia/Tokyo",
+        },
+        {"pattern": "whole/*/*", "budgets": ["3/1h"], "max_wait": "2m", "max_waiting": 0},
+    ]
+
+
+def test_keys_are_no_scopes_and_a_limit_without_settings_has_no_rules() -> None:
+    stet.limit("keys", each_key=stet.Rule(concurrency=1))
+    stet.limit("theirs", units=["tokens"], each=stet.Rule())
+
+    assert rules_of("keys")[-1] == {"pattern": "keys/*", "concurrency": 1}
+    assert rules_of("theirs") == []
+
+
+def test_each_option_of_an_object_and_of_its_handlers_becomes_its_metadata() -> None:
+    model = stet.limit("open", units=["tokens"], each=stet.Rule(), each_key=stet.Rule())
+    chat = stet.VirtualObject(
+        "Chat",
+        expires_after=timedelta(days=400),
+        on_expiry="archive",
+        index=[title, count],
+        priority=4,
+        metadata={"team": "chat"},
+    )
+
+    @chat.handler()
+    async def archive(ctx: stet.ObjectContext) -> None: ...
+
+    @chat.handler(
+        limit=model.of("{scope}", "{$.parent.user}"),
+        cost={"tokens": "{$.orders[0].orderId}"},
+        used={"tokens": "{$.tokens}"},
+        debounce=stet.Debounce(quiet=timedelta(seconds=5), max_wait=MINUTE),
+        group=["{key}", "{$.user}"],
+        about=["user", "first=orders[0].orderId"],
+        ingress_private=True,
+    )
+    async def ask(ctx: stet.ObjectContext, cart: Cart) -> Reply:
+        return Reply(1)
+
+    @chat.handler(
+        batch=stet.Batch(max=9, max_wait=timedelta(milliseconds=50)),
+        concurrency=2,
+        rate=stet.Rate(5, per=timedelta(seconds=1)),
+    )
+    async def add(ctx: stet.ObjectContext, items: list[str]) -> None: ...
+
+    @chat.handler("view", kind="shared", singleton="join", group="all")
+    async def show(ctx: stet.ObjectSharedContext) -> None: ...
+
+    described = discover(chat)
+
+    assert described["metadata"] | {"stet.rules": ""} == {
+        "team": "chat",
+        "stet.scope": "confined",
+        "stet.expires-after": "400d",
+        "stet.on-expiry": "archive",
+        "stet.index": "title, count=turns.length",
+        "stet.priority": "4",
+        "stet.rules": "",
+    }
+    first, second, third, fourth = described["handlers"]
+    assert (first["ty"], second["ingressPrivate"]) == ("EXCLUSIVE", True)
+    assert second["metadata"] == {
+        "stet.limit": "open/{scope}/{$.parent.user}",
+        "stet.cost": "tokens={$.orders[0].orderId}",
+        "stet.used": "tokens={$.tokens}",
+        "stet.debounce": "quiet=5s, max-wait=1m",
+        "stet.group": "{key}/{$.user}",
+        "stet.about": "user, first=orders[0].orderId",
+    }
+    assert third["metadata"] == {
+        "stet.batch": "max=9, max-wait=50ms",
+        "stet.concurrency": "2",
+        "stet.rate": "5/1s",
+    }
+    assert (fourth["name"], fourth["ty"]) == ("view", "SHARED")
+    assert fourth["metadata"] == {"stet.singleton": "join", "stet.group": "all"}
+
+
+def test_a_workflow_has_one_main_handler_and_a_service_without_tenants_no_scope() -> None:
+    signup = stet.Workflow("Signup", scope="none")
+
+    @signup.main()
+    async def run(ctx: stet.WorkflowContext) -> None: ...
+
+    @signup.handler()
+    async def status(ctx: stet.WorkflowSharedContext) -> None: ...
+
+    described = discover(signup)
+
+    assert [handler["ty"] for handler in described["handlers"]] == ["WORKFLOW", "SHARED"]
+    assert "stet.scope" not in described["metadata"]
+
+
+def define(**options: Any) -> None:
+    @stet.Service("Shop").handler(**options)
+    async def buy(ctx: stet.Context, cart: Cart) -> Reply:
+        return Reply(1)
+
+
+def define_with_bytes() -> None:
+    @stet.Service("Shop").handler()
+    async def buy(ctx: stet.Context, data: list[bytes]) -> None: ...
+
+
+MISTAKES: dict[str, Callable[[], object]] = {
+    "Shop/buy, group: $.usr is no string": lambda: define(singleton="join", group="{$.usr}"),
+    '"user" is no template': lambda: define(limit=users.of("{scope}", "user")),
+    "about: orders is no string": lambda: define(about=["orders"]),
+    "orders[0].order_id is no": lambda: define(about=["orders[0].order_id"]),
+    "cost: {$.user} is no number in Cart": lambda: define(limit=paid, cost={"tokens": "{$.user}"}),
+    "used: {$.n} is no number in Reply": lambda: define(
+        limit=paid, cost={"tokens": 1}, used={"tokens": "{$.n}"}
+    ),
+    "cost must have the units of the limit paid: tokens": lambda: define(limit=paid),
+    "write users.of(…)": lambda: define(limit=users),
+    "its input must be a list": lambda: define(batch=stet.Batch()),
+    "only one of debounce": lambda: define(singleton="join", batch=stet.Batch()),
+    "has group, which needs": lambda: define(group="{key}"),
+    "need the option limit": lambda: define(cost={"tokens": 1}),
+    "belong into that": lambda: define(limit=paid, cost={"tokens": 1}, concurrency=1),
+    "concurency": lambda: define(concurency=1),
+    "<class 'bytes'>, which JSON cannot carry": define_with_bytes,
+    "give the option to a handler": lambda: stet.Service("Shop", about=["user"]),
+    "about: usr is no string": lambda: stet.handler_metadata(Cart, about=["usr"]),
+    'has no handler "gone"': lambda: restate.app([stet.VirtualObject("A", on_expiry="gone")]),
+    "The index cannot have turns": lambda: stet.VirtualObject("A", index=[turns]),
+    "The state turns has no": lambda: turns.field("first", "[0].txt", str),
+    '"a/b" cannot name a limit': lambda: stet.limit("a/b"),
+    "expires_after must be a positive timedelta": lambda: untyped.metadata(expires_after="30d"),
+    'no option "indexes"': lambda: untyped.metadata(indexes=[]),
+}
+
+
+@pytest.mark.parametrize("message", MISTAKES)
+def test_a_mistake_is_refused_at_import(message: str) -> None:
+    with pytest.raises(TypeError) as refusal:
+        MISTAKES[message]()
+
+    assert message in str(refusal.value)
