@@ -43,7 +43,9 @@ test("keys of the configuration", () => {
 
 test("metrics", () => {
   const metrics = read("docs/metrics.md");
-  const isKnown = (name: string): boolean => metrics.includes(`\`${name.split("{")[0]}`);
+  const pytestFixture = "stet_server";
+  const isKnown = (name: string): boolean =>
+    name === pytestFixture || metrics.includes(`\`${name.split("{")[0]}`);
 
   expect(findUnknown(/^(stet|restate)_[a-z_]+(\{.*\})?$/, isKnown)).toEqual([]);
 });

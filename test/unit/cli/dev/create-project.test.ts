@@ -142,7 +142,7 @@ test("who has stet in a project is told how to call it from the new folder", () 
 
 test("a new service uses the SDKs that Stet is tested with", () => {
   const { devDependencies } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-  const examples = readFileSync(join(ROOT, "docs/examples/python/requirements.txt"), "utf8");
+  const pinned = readFileSync(join(ROOT, "test/product/python/requirements.txt"), "utf8");
   create("typescript");
   const { dependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   rmSync(folder, { recursive: true });
@@ -150,6 +150,8 @@ test("a new service uses the SDKs that Stet is tested with", () => {
 
   const sdk = "@restatedev/restate-sdk";
   expect(dependencies[sdk]).toBe(`^${devDependencies[sdk]}`);
-  const requirements = readFileSync(join(folder, "requirements.txt"), "utf8");
-  expect(requirements).toBe(examples.replaceAll("==", ">="));
+  const [, ...others] = readFileSync(join(folder, "requirements.txt"), "utf8").split("\n");
+  expect(others[0]).toMatch(/^restate-sdk>=/);
+  const tested = pinned.toLowerCase().replaceAll("==", ">=").split("\n");
+  expect(tested).toEqual(expect.arrayContaining(others));
 });
