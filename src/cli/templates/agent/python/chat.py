@@ -104,6 +104,7 @@ async def answer(ctx: stet.ObjectContext, question: Question) -> None:
         raise
     for order in reply.refunds:
         ctx.object_send(refund, ctx.key(), order)
+        await remember(ctx, Message("system", f"Order {order} waits for approval."))
     await end_turn(ctx, "answered")
 
 

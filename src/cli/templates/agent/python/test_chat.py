@@ -46,12 +46,19 @@ def test_answers_charges_and_lists_for_its_tenant_alone(stet_server: Server, acm
     assert stet_server.tenant("globex").list(chat).objects == []
 
 
-def test_after_a_stop_the_model_sees_the_text_that_the_page_has_kept(acme: Client) -> None:
+@pytest.mark.parametrize("way", ["stop", "kill"])
+def test_the_model_sees_the_text_that_the_page_has_kept(acme: Client, way: str) -> None:
     acme.call(ask, "Tell me a story", key=KEY)
     acme.call(ask, "Repeat that", key=KEY)
     until(acme, Text, 2)
 
-    acme.call(stop, until(acme, Start)[0].id, key=KEY)
+    if way == "stop":
+        acme.call(stop, until(acme, Start)[0].id, key=KEY)
+    else:
+        # This is what `stet invocations kill` does.
+        with httpx2.Client(base_url=acme.admin, trust_env=False) as admin:
+            turn = admin.get(f"/stet/objects/Chat/{KEY}/state/turn?scope=acme").json()
+            admin.patch(f"/invocations/{turn['invocation']}/kill").raise_for_status()
 
     assert until(acme, End)[0].outcome == "stopped"
     _, text = until(acme, End, 2)
