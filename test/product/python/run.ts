@@ -84,6 +84,8 @@ async function checkSources(): Promise<void> {
 async function runTests(work: string): Promise<void> {
   symlinkSync(join(ROOT, "src", "cli", "launcher.js"), join(work, "stet"));
   const PATH = [work, dirname(process.execPath), process.env["PATH"]].join(delimiter);
+  // The command starts five times, so it shares the cache of the integration tests.
+  process.env["NODE_COMPILE_CACHE"] = join(ROOT, "node_modules", ".cache", "compiled");
   const PYTHONPATH = [LIBRARY, MANUAL].join(delimiter);
   const library = [...PYTEST, "-c", join(HERE, "pytest.ini"), TESTS, MANUAL];
   await check("the library's tests", () =>
