@@ -58,8 +58,11 @@ export interface Stream<Message> {
   create(settings?: StreamSettings): RestatePromise<StreamEnd>;
   /** Returns an address from which a page can follow the stream, and creates the stream. */
   share(options?: ShareOptions): RestatePromise<SharedStream>;
-  /** Returns all messages so far, without those of failed runs. They become part of the journal. */
-  messages(): Promise<Message[]>;
+  /**
+   * Returns all messages so far, or those after an offset, without those of failed runs. They
+   * become part of the journal.
+   */
+  messages(offset?: string): Promise<Message[]>;
   /** Returns a page of the messages after an offset, or from the start. Waits if there are none. */
   read(offset?: string): RestatePromise<StreamPage<Message>>;
   close(): RestatePromise<StreamEnd>;
@@ -103,16 +106,20 @@ export function openStream<Message>(
         return { url: answer.url, path: answer.path, expiresAt: answer.expires_at };
       });
     },
-    messages: () => scheduler.schedule(readAll<Message>(context, stream)),
+    messages: (offset) => scheduler.schedule(readAll<Message>(context, stream, offset)),
     read: (offset) => call("read", { offset }),
     close: () => call("close"),
     delete: () => call("delete"),
   };
 }
 
-function* readAll<Message>(context: Context, stream: string): Operation<Message[]> {
+function* readAll<Message>(
+  context: Context,
+  stream: string,
+  start: string | undefined,
+): Operation<Message[]> {
   const pages: Message[][] = [];
-  for (let offset: string | undefined; ; ) {
+  for (let offset = start; ; ) {
     const call = streamCall(stream, "read", { offset, wait: false });
     const page = yield* wait(context.genericCall<object, StreamPage<Message>>(call));
     pages.push(page.messages);

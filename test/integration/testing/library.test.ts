@@ -281,6 +281,18 @@ test("a list has only the objects of the handler's tenant", async () => {
   expect(page).toMatchObject({ objects: [{ key: "lists", values: { title: "ours" } }] });
 });
 
+test("a stream gives the messages after an offset", async () => {
+  const messages = await play("offset", async (context) => {
+    const stream = context.stream("log");
+    const { offset } = await stream.append("old");
+    const none = await stream.messages(offset);
+    await stream.append("new");
+    return [none, await stream.messages(offset)];
+  });
+
+  expect(messages).toEqual([[], ["new"]]);
+});
+
 test("a call without a tenant is refused by default", async () => {
   await expect(server.client(agent, "a").play()).rejects.toThrow("requires a scope");
 });
