@@ -33,11 +33,13 @@ export interface ShareOptions {
 }
 
 /** The address of a stream, with a token that is valid for this stream alone. */
-export interface SharedStream {
+export interface SharedStream<Message = unknown> {
   readonly url: string;
   /** The URL without Stet's address. */
   readonly path: string;
   readonly expiresAt: string;
+  /** Carries the type of the messages to a page's `follow`. It has no value. */
+  readonly "~message"?: Message;
 }
 
 /** If Stet refuses an operation of a stream, it throws the SDK's terminal error. */
@@ -57,7 +59,7 @@ export interface Stream<Message> {
   /** Creates the stream, or changes its settings. */
   create(settings?: StreamSettings): RestatePromise<StreamEnd>;
   /** Returns an address from which a page can follow the stream, and creates the stream. */
-  share(options?: ShareOptions): RestatePromise<SharedStream>;
+  share(options?: ShareOptions): RestatePromise<SharedStream<Message>>;
   /**
    * Returns all messages so far, or those after an offset, without those of failed runs. They
    * become part of the journal.
