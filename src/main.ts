@@ -124,7 +124,9 @@ async function develop(request: DevArguments): Promise<void> {
   const { serve } = await import("./serve.ts");
   const { configFile, temporaryNode } = request;
   const flags = temporaryNode === undefined ? {} : flagsOf(temporaryNode);
-  const node = { ...PLAIN_START, configFile, flags };
+  const { findSettingsFile } = await import("#cli/dev/project-files");
+  const own = temporaryNode ? undefined : findSettingsFile(process.cwd(), process.env);
+  const node = { ...PLAIN_START, configFile: configFile ?? own, flags };
   // SIGHUP means that the user has closed the terminal, so stop the node.
   process.once("SIGHUP", () => process.kill(process.pid, "SIGTERM"));
   const exitCode = await run({

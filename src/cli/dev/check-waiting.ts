@@ -5,11 +5,13 @@ import {
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
+import { authorizationOf } from "#libraries/endpoint/admin-request";
 import { findRegisteredServices } from "#libraries/endpoint/registration";
 
 interface Check {
   /** URL of the admin API. */
   readonly admin: string;
+  readonly token?: string | undefined;
   readonly uri: string;
   readonly usesHttp1: boolean;
   readonly signal: AbortSignal;
@@ -35,7 +37,7 @@ export async function replayUnfinishedCalls(check: Check): Promise<readonly stri
     if ((await findRegisteredServices(check)).length === 0) return [];
     const response = await fetch(`${admin}/stet/replay`, {
       method: "POST",
-      headers: { "content-type": "application/json" },
+      headers: { "content-type": "application/json", ...authorizationOf(check.token) },
       body: JSON.stringify({ uri, use_http_11: usesHttp1, unfinished: true, sample: SAMPLE }),
       signal: AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]),
     });

@@ -11,6 +11,7 @@ export interface DevRulesOptions {
   readonly folder: string;
   /** URL of the admin API. */
   readonly admin: string;
+  readonly readToken: () => string | undefined;
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
   readonly warn: (line: string) => void;
@@ -75,7 +76,7 @@ export class DevRules {
   async #send(rules: readonly unknown[]): Promise<readonly string[]> {
     const { admin, signal, print, warn } = this.#options;
     for (let tries = 0; ; tries++) {
-      const result = await replaceRuleSet(admin, SET, rules, signal);
+      const result = await replaceRuleSet(admin, SET, rules, signal, this.#options.readToken());
       if ("changes" in result) {
         this.#accepted = rules;
         for (const line of formatRuleChanges(result.changes)) print(line);

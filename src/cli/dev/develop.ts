@@ -16,6 +16,7 @@ import {
   toServiceStartCommand,
 } from "./find-command.ts";
 import { killLeftoverService } from "./leftover.ts";
+import { DATA_FOLDER, readAdminToken, STATE_FOLDER } from "./project-files.ts";
 import { chooseNodeJs } from "./service-node.ts";
 import { ServiceProcess } from "./service-process.ts";
 import { diagnoseRegistration, ServiceRegistrar } from "./service-registrar.ts";
@@ -54,9 +55,8 @@ export interface DevNode {
 }
 
 const USUAL_PORT = 9_080;
-const STATE_FOLDER = ".stet";
 const DEFAULTS = {
-  "base-dir": `${STATE_FOLDER}/dev`,
+  "base-dir": DATA_FOLDER,
   "node-name": "dev",
   "bind-ip": "127.0.0.1",
   // Let `stet connect` dial in from localhost without a secret.
@@ -294,11 +294,14 @@ class DevSession {
     if (temporaryNode?.usesUnixSockets === true) return;
     const admin = addresses.admin.replace(/\/$/, "");
     const warn = (line: string): void => this.#warn(line);
-    const rules = new DevRules({ folder: this.#options.folder, admin, signal, print, warn });
+    const { folder, environment } = this.#options;
+    const readToken = () => readAdminToken(folder, environment);
+    const rules = new DevRules({ folder, admin, readToken, signal, print, warn });
     for (const port of this.#ports) {
       const service = new ServiceRegistrar({
         uri: `http://localhost:${port}`,
         admin,
+        readToken,
         noteFile: join(this.#options.folder, STATE_FOLDER, `registered-${port}`),
         signal,
         print,

@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { formatRuleChanges } from "#core/api-types/registry";
+import { authorizationOf } from "#libraries/endpoint/admin-request";
 import { LocalHandlerMonitor } from "#libraries/endpoint/local-handlers";
 import {
   findRegisteredServices,
@@ -19,6 +20,8 @@ export interface ServiceRegistrarOptions {
   readonly uri: string;
   /** URL of the admin API. */
   readonly admin: string;
+  /** Returns the token for the admin API, which may be protected at any moment. */
+  readonly readToken: () => string | undefined;
   readonly signal: AbortSignal;
   readonly print: (line: string) => void;
   readonly warn: (line: string) => void;
@@ -105,6 +108,10 @@ export class ServiceRegistrar {
     for (const { handlers } of this.#candidates) handlers.close();
   }
 
+  get #access() {
+    return { ...this.#options, token: this.#options.readToken() };
+  }
+
   #probeBothVersions(): readonly Candidate[] {
     return [false, true].map((usesHttp1) => {
       const endpoint = this.#options.uri;
@@ -144,7 +151,7 @@ export class ServiceRegistrar {
       const served = JSON.stringify([usesHttp1, ...handlers.served]);
       if (served !== this.#registered || this.#isMissed) {
         const lines = await replayUnfinishedCalls({
-          ...this.#options,
+          ...this.#access,
           usesHttp1: usesHttp1 === true,
         });
         for (const line of lines) warn(line);
@@ -185,7 +192,7 @@ export class ServiceRegistrar {
   async #findKnown(digest: string): Promise<readonly RegisteredServiceInfo[]> {
     try {
       if (readFileSync(this.#options.noteFile, "utf8") !== digest) return [];
-      return await findRegisteredServices(this.#options);
+      return await findRegisteredServices(this.#access);
     } catch {
       return [];
     }
@@ -193,8 +200,8 @@ export class ServiceRegistrar {
 
   /** Retries failing calls immediately, since they may succeed with the new code. */
   async #retryCalls(): Promise<void> {
-    const { admin, signal } = this.#options;
-    const headers = { "content-type": "application/json" };
+    const { admin, signal, token } = this.#access;
+    const headers = { "content-type": "application/json", ...authorizationOf(token) };
     const body = JSON.stringify({ verb: "resume", show: "failing" });
     // If this request fails, the calls are still retried after their backoff.
     await fetch(`${admin}/stet/operations`, { method: "POST", headers, body, signal }).catch(
@@ -223,7 +230,7 @@ export class ServiceRegistrar {
     const result =
       known.length > 0
         ? ({ kind: "registered", services: known, rule_changes: [] } as const)
-        : await registerDeployment({ ...this.#options, usesHttp1 }, true, { apply_rules: true });
+        : await registerDeployment({ ...this.#access, usesHttp1 }, true, { apply_rules: true });
     if (signal.aborted) return;
     if (result.kind !== "registered") {
       warn(`The service at ${uri} could not be registered: ${result.reason}`);
@@ -240,7 +247,7 @@ export class ServiceRegistrar {
     for (const line of formatRuleChanges(changes)) print(line);
     await this.#options.applyRules();
     // Read the services again, since their reports depend on the rules.
-    const current = await findRegisteredServices(this.#options).catch(() => []);
+    const current = await findRegisteredServices(this.#access).catch(() => []);
     if (signal.aborted) return;
     print(`Registered ${uri}: ${formatServiceList(result.services)}`);
     printMetadataEffects(current.length > 0 ? current : result.services, this.#options);

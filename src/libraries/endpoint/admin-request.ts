@@ -55,7 +55,7 @@ export async function requestAdmin<Body>(
 ): Promise<
   AdminFailure | { readonly kind: "answered"; readonly status: number; readonly body: Body }
 > {
-  const headers = token === undefined ? {} : { authorization: `Bearer ${token}` };
+  const headers = authorizationOf(token);
   const request: RawRequest =
     json === undefined
       ? { method: "GET", headers }
@@ -87,6 +87,10 @@ export async function requestAdmin<Body>(
   const reason = body.message ?? (code && text ? text : `${status} ${response.statusText}`);
   if (status >= FIRST_SERVER_ERROR) return { kind: "failed", reason };
   return { kind: "refused", reason, status, code };
+}
+
+export function authorizationOf(token: string | undefined): Record<string, string> {
+  return token === undefined ? {} : { authorization: `Bearer ${token}` };
 }
 
 function parseObject(text: string): object {

@@ -8,7 +8,12 @@ import {
   type ServiceMetadataReport,
 } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
-import { type AdminFailure, type AdminOptions, requestAdmin } from "./admin-request.ts";
+import {
+  type AdminFailure,
+  type AdminOptions,
+  authorizationOf,
+  requestAdmin,
+} from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
 
 export interface RegistrationOptions extends AdminOptions {
@@ -70,11 +75,12 @@ export async function findRegisteredServices({
   admin,
   uri,
   signal,
-}: Pick<RegistrationOptions, "admin" | "uri" | "signal">): Promise<
+  token,
+}: Pick<RegistrationOptions, "admin" | "uri" | "signal" | "token">): Promise<
   readonly RegisteredServiceInfo[]
 > {
   const read = async (path: string): Promise<unknown> => {
-    const response = await fetch(`${admin}${path}`, { signal });
+    const response = await fetch(`${admin}${path}`, { headers: authorizationOf(token), signal });
     return await response.json();
   };
   const [{ deployments }, { services }] = (await Promise.all([

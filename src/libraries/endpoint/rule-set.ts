@@ -2,6 +2,7 @@
 import { urlPath } from "#base/url-path";
 import type { RuleChange } from "#core/api-types/registry";
 import { RULES_KIND, rewordForFile } from "#platform/config/declaration-file";
+import { authorizationOf } from "./admin-request.ts";
 
 export type RuleSetResult =
   | { readonly changes: readonly RuleChange[]; readonly warnings?: readonly string[] }
@@ -19,10 +20,11 @@ export async function replaceRuleSet(
   set: string,
   rules: readonly unknown[],
   signal: AbortSignal | null = null,
+  token?: string,
 ): Promise<RuleSetResult> {
   const url = new URL(urlPath`/stet/rule-sets/${set}`, admin);
   url.search = "replace=true&with_declared=true";
-  const headers = { "content-type": "application/json" };
+  const headers = { "content-type": "application/json", ...authorizationOf(token) };
   const body = JSON.stringify({ rules });
   const response = await fetch(url, { method: "PUT", headers, body, signal });
   const text = await response.text();

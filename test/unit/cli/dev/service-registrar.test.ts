@@ -24,6 +24,7 @@ test("a service is no stranger while a slow node delays its registration", async
   const registrar = new ServiceRegistrar({
     uri,
     admin: await listen(silentNode),
+    readToken: () => undefined,
     noteFile: "/nonexistent/registered",
     signal: stop.signal,
     print: nothing,
