@@ -17,7 +17,7 @@ const SRC_LAYERS: Readonly<Record<string, string>> = {
   backup: "snapshots backups resize restore import",
   api: "contracts ingress introspection admin",
   node: "",
-  libraries: "page client handlers test-client endpoint testing",
+  libraries: "client handlers page test-client endpoint testing",
   cli: "",
   console: "",
 };

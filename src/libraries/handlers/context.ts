@@ -1,10 +1,11 @@
 /** The context that handlers get: that of the SDK, with the features of Stet. */
 import type * as restate from "@restatedev/restate-sdk/fetch";
+import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
-import { type Budget, readBudget } from "./permits.ts";
+import { readBudget } from "./permits.ts";
 import { Scheduler } from "./scheduler.ts";
 import { limitedStep, plainStep, type StepOptions, type StepRun } from "./steps.ts";
 import { openStream, type Stream } from "./streams.ts";

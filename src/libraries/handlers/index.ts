@@ -1,5 +1,6 @@
 /** `stet-library`: typed access to the features of Stet, for handlers of the official SDK. */
 
+export type { Budget } from "#libraries/client/budget";
 export type { ListPage } from "#libraries/client/object-lists";
 export type { Draft, StreamEnd, StreamPage } from "#libraries/client/stream-types";
 export {
@@ -18,6 +19,6 @@ export type { ApprovalOptions, ApprovalRequest, CallbackOptions } from "./links.
 export type { Indexed, ListOptions, ValuesOf } from "./lists.ts";
 export { handlerMetadata, metadata } from "./metadata.ts";
 export type { IndexValues } from "./paths.ts";
-export { type Budget, LimitError } from "./permits.ts";
+export { LimitError } from "./permits.ts";
 export type { StepOptions, StepRun } from "./steps.ts";
 export type { SharedStream, Stream } from "./streams.ts";

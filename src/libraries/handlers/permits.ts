@@ -1,6 +1,7 @@
 /** A handler's calls of the built-in service `stet.limits`: permits for steps, and budgets. */
 import { type Context, type Duration, TerminalError } from "@restatedev/restate-sdk/fetch";
 import { asLimitComponent } from "#core/model/flow/call-template";
+import { type Budget, type BudgetJson, budgetOf, lowestBudget } from "#libraries/client/budget";
 import { JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import { printDuration } from "./checks.ts";
@@ -8,20 +9,6 @@ import { keysOf, requirePublished, requireUnits, type SelectedLimit } from "./li
 import type { Priority } from "./metadata.ts";
 
 const LIMITS = { service: "stet.limits", ...JSON_SERDES };
-
-/** The state of a budget in its current period. */
-export interface Budget {
-  /** The level that has the budget, such as `model/acme`. */
-  readonly level: string;
-  readonly unit: string;
-  readonly amount: number;
-  readonly left: number;
-  readonly per: "hour" | "day" | "month";
-  /** The end of the period, as an ISO 8601 text, so that it stays the same in JSON. */
-  readonly resetsAt: string;
-}
-
-type BudgetJson = Omit<Budget, "resetsAt"> & { readonly resets_at: string };
 
 /** A limit has refused a step. If the handler does not catch this, its caller gets a 429. */
 export class LimitError extends TerminalError {
@@ -108,13 +95,8 @@ export function readBudget(context: Context, limit: SelectedLimit, unit: string)
   const call = { ...LIMITS, method: "budgets", parameter: { limit: pathOf(context, limit) } };
   return context.genericCall<object, { budgets: BudgetJson[] }>(call).map((answer, failure) => {
     if (answer === undefined) throw failure;
-    const budgets = answer.budgets.filter((each) => each.unit === unit).map(budgetOf);
-    return budgets.sort((one, other) => one.left - other.left)[0];
+    return lowestBudget(answer.budgets, unit);
   });
-}
-
-function budgetOf({ resets_at: resetsAt, ...others }: BudgetJson): Budget {
-  return { ...others, resetsAt };
 }
 
 /** Each key stays one part of the path, so a slash in it cannot select other counters. */

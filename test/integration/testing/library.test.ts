@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import * as stet from "#libraries/handlers/index";
+import { connect, follow } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
 import * as manual from "./library-manual.ts";
 
@@ -291,6 +292,23 @@ test("a stream gives the messages after an offset", async () => {
   });
 
   expect(messages).toEqual([[], ["new"]]);
+});
+
+test("a page follows a stream past its token's expiry, until it is deleted", async () => {
+  const page = connect({ url: server.baseUrl(), tenant: "page" });
+  const { call } = page.objects<typeof agent>("Agent").get("page");
+  const run = (script: Script) => scripts.set("page", script) && call.play();
+  const share = () => run((context) => context.stream("log").share()) as Promise<{ url: string }>;
+  await run((context) => context.stream("log").append("a"));
+  const updates = follow(share);
+  expect((await updates.next()).value?.messages).toEqual(["a"]);
+
+  await server.time.advance("61m");
+  await run((context) => context.stream("log").append("b"));
+
+  expect((await updates.next()).value).toMatchObject({ messages: ["a", "b"], status: "live" });
+  await run((context) => context.stream("log").delete());
+  await expect(updates.next()).rejects.toMatchObject({ kind: "not-found" });
 });
 
 test("a call without a tenant is refused by default", async () => {

@@ -1,0 +1,93 @@
+import { expect, expectTypeOf, test, vi } from "vitest";
+import * as stet from "#libraries/handlers/index";
+import { connect, follow } from "#libraries/page/index";
+import { answerWith, lost, refusal, settled, silent, useVirtualTime } from "./scripted-fetch.ts";
+
+const chat = stet.object({
+  name: "Chat",
+  state: stet.state<{ title: string }>(),
+  index: ["title"],
+  handlers: {
+    ask: async (_, text: string) => text.length,
+    watch: stet.shared(async (context) => context.stream<{ text: string }>("a").share()),
+  },
+});
+const client = connect({ url: "http://stet.test/", tenant: "acme", token: "secret" });
+const chats = client.objects<typeof chat>(chat.name);
+const { call, send } = chats.get("a/b");
+const five = () => Response.json(5);
+
+useVirtualTime();
+
+test("a call keeps its idempotency key through a dead node, a 502 and silence", async () => {
+  const requests = answerWith(lost, refusal(502), silent, five);
+
+  expect([await settled(call.ask("Hello")), await call.ask("Hello")]).toEqual([5, 5]);
+
+  const keys = requests.map(({ headers }) => headers.get("idempotency-key"));
+  expect(keys.map((key) => key === keys[0])).toEqual([true, true, true, true, false]);
+  expect(requests[0]?.url.pathname).toBe("/restate/scope/acme/call/Chat/a%2Fb/ask");
+  expect(requests[0]?.headers.get("authorization")).toBe("Bearer secret");
+});
+
+test("a call waits for a slow handler, and a send gives up on a silent node", async () => {
+  answerWith(...Array(10).fill(silent), five);
+  expect(await settled(call.ask("Hello"))).toBe(5);
+
+  answerWith(silent);
+  await expect(settled(send.ask("Hello"))).rejects.toMatchObject({ kind: "unreachable" });
+});
+
+test.each([
+  [refusal(500, { source: "invocation" }), { kind: "failed", status: 500, message: "no 500" }],
+  [refusal(404, { source: "invocation" }), { kind: "failed", status: 404 }],
+  [refusal(401), { kind: "unauthorized" }],
+  [refusal(429, { budget: { resets_at: "soon" } }), { budget: { resetsAt: "soon" } }],
+])("a final answer is not asked for again: %#", async (answer, expected) => {
+  const requests = answerWith(answer);
+
+  await expect(settled(call.ask("Hello"))).rejects.toMatchObject(expected);
+  expect(requests).toHaveLength(1);
+});
+
+test("a signal ends the wait, and leaves no timer", async () => {
+  answerWith(silent);
+  const controller = new AbortController();
+  const result = call.ask("Hello", { signal: controller.signal });
+
+  controller.abort(new Error("enough"));
+
+  await expect(result).rejects.toThrow("enough");
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test("what would change the meaning of a request is refused", async () => {
+  const requests = answerWith(five);
+
+  await expect(chats.get("..").call.ask("Hello")).rejects.toThrow("cannot be part of a URL");
+  await expect(chats.list({ where: { title: undefined as never } })).rejects.toThrow("undefined");
+  expect(requests).toEqual([]);
+});
+
+test("names, inputs, results, lists and messages have types", () => {
+  // The compiler runs this function, in `make lint`.
+  const compiled = async () => {
+    expectTypeOf(await call.ask("Hello")).toEqualTypeOf<number>();
+    expectTypeOf(await send.ask("Hello")).toEqualTypeOf<{ invocationId: string }>();
+    const { objects } = await chats.list({ sort: "-title" });
+    expectTypeOf(objects[0]?.values.title).toEqualTypeOf<string | null | undefined>();
+    for await (const { messages } of follow(call.watch)) {
+      expectTypeOf(messages).toEqualTypeOf<readonly { text: string }[]>();
+    }
+    // @ts-expect-error: another name
+    client.objects<typeof chat>("Chats");
+    // @ts-expect-error: a misspelled handler
+    await call.asks("Hello");
+    // @ts-expect-error: a wrong input
+    await call.ask(5);
+    // @ts-expect-error: a field that the index lacks
+    await chats.list({ sort: "touched" });
+  };
+
+  expectTypeOf(compiled).toBeFunction();
+});
