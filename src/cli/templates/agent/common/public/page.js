@@ -1,0 +1,121 @@
+// The page calls the agent's handlers, and follows a conversation's stream, straight from Stet.
+import { connect, follow, StetError, submitLink } from "./stet-page.js";
+import { drawBudget, drawConversations, drawTurns, find, signOut } from "./view.js";
+
+/** @import { Chat } from "../src/chat.ts" */
+/** @import { Objects } from "./stet-page.js" */
+
+const STET_URL = "http://localhost:8080";
+
+// A link of add-tenant.sh signs this tab in. In your product, your login hands out the token.
+const link = new URLSearchParams(location.hash.slice(1));
+for (const name of ["tenant", "token"]) {
+  if (link.has("token")) sessionStorage.setItem(name, link.get(name) ?? "");
+}
+const { tenant, token } = sessionStorage;
+const stet = connect({ url: STET_URL, tenant: tenant || undefined, token });
+/** @type {Objects<Chat>} */
+const chats = stet.objects("Chat");
+
+const form = find("form", HTMLFormElement);
+const input = find("input", HTMLInputElement);
+let watching = new AbortController();
+let key = "";
+
+/** Shows the conversation that the address names, or a new one. */
+async function open() {
+  watching.abort();
+  watching = new AbortController();
+  key = /^#chat=([\w-]+)$/.exec(location.hash)?.[1] ?? crypto.randomUUID();
+  history.replaceState(null, "", `#chat=${key}`);
+  const chat = chats.get(key);
+  const actions = { stop: attempt(chat.call.stop), choose: attempt(submitLink) };
+  find("#sidebar", HTMLElement).hidePopover();
+  find("#connection", HTMLElement).textContent = "Connecting…";
+  drawTurns([], actions);
+
+  let wasLive = false;
+  try {
+    for await (const update of follow(chat.call.watch, { signal: watching.signal })) {
+      const { messages, received, status } = update;
+      wasLive ||= status === "live";
+      find("#connection", HTMLElement).textContent = status === "live" ? "" : "Reconnecting…";
+      drawTurns(messages, actions);
+      const isOnlyText = received.length > 0 && received.every(isText);
+      if (status === "live" && !isOnlyText) refresh().catch(showProblem);
+    }
+  } catch (error) {
+    if (!(wasLive && error instanceof StetError && error.kind === "not-found")) throw error;
+    showProblem("This conversation has expired. Your next question starts a new one.");
+    await open();
+  }
+}
+
+/** @param {object} event */
+function isText(event) {
+  return "type" in event && event.type === "text";
+}
+
+let refreshes = 0;
+
+/** Updates the list of conversations and the budget. */
+async function refresh() {
+  const mine = ++refreshes;
+  const [list, budget] = await Promise.all([
+    chats.list({ sort: "-touched", limit: 50 }),
+    stet.budget("model", "tokens"),
+  ]);
+  if (mine !== refreshes) return;
+  drawConversations(list.objects, key);
+  drawBudget(budget);
+}
+
+/** The question stays in its field until Stet has it, which takes a while during an outage. */
+async function ask() {
+  if (input.readOnly) return;
+  input.readOnly = true;
+  try {
+    await chats.get(key).call.ask(input.value);
+    input.value = "";
+  } finally {
+    input.readOnly = false;
+  }
+}
+
+/** @param {unknown} error */
+function showProblem(error) {
+  if (error instanceof StetError && ["unauthorized", "forbidden"].includes(error.kind)) {
+    watching.abort();
+    signOut("Your token is not valid for this tenant.");
+  } else {
+    find("#problem", HTMLElement).textContent = error instanceof Error ? error.message : `${error}`;
+  }
+}
+
+/**
+ * Wraps what the user does, so that the page shows its failure.
+ * @template T
+ * @param {(value: T) => Promise<unknown>} action
+ * @returns {(value: T) => void}
+ */
+function attempt(action) {
+  return (value) => {
+    find("#problem", HTMLElement).textContent = "";
+    action(value).catch(showProblem);
+  };
+}
+
+form.addEventListener("submit", (event) => event.preventDefault());
+form.addEventListener("submit", attempt(ask));
+addEventListener("hashchange", (event) => {
+  if (location.hash.includes("token=")) location.reload();
+  else attempt(open)(event);
+});
+
+if (tenant && token) {
+  find("#tenant", HTMLElement).textContent = tenant;
+  find("#app", HTMLElement).hidden = false;
+  open().catch(showProblem);
+} else {
+  signOut("Each tenant signs in with a token of its own.");
+}

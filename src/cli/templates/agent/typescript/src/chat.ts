@@ -1,0 +1,171 @@
+// The agent. Each conversation is an object of a tenant, with one stream that its pages follow.
+import { CancelledError, type InvocationId, rpc, TerminalError } from "@restatedev/restate-sdk";
+import * as stet from "stet-library";
+import { askModel, estimateTokens, type Message } from "./model.ts";
+
+const QUESTION_CHARACTERS_MAX = 2_000;
+/** The model sees only the latest messages, so a long conversation does not cost ever more. */
+const HISTORY_MESSAGES_MAX = 20;
+const PRIVATE = { options: { ingressPrivate: true } };
+
+/** Tenants take fair turns at the model, and each has a budget. A 429 holds all of them back. */
+export const model = stet.limit("model", {
+  concurrency: 20,
+  each: { concurrency: 3, budget: { tokens: 100_000, per: "month" }, whenSpent: "refuse" },
+});
+
+export type Ending =
+  | { outcome: "answered" | "stopped" | "failed" }
+  | { outcome: "refused"; resetsAt: string };
+
+/** The messages of a conversation's stream. `id` names a turn, or an approval. */
+export type ChatEvent =
+  | { type: "question"; id: string; text: string }
+  | { type: "start"; id: string }
+  | { type: "text"; text: string }
+  | ({ type: "end"; id: string } & Ending)
+  | { type: "approval"; id: string; title: string; links: Record<string, string> }
+  | { type: "decision"; id: string; text: string };
+
+interface State {
+  title: string;
+  touched: number;
+  history: Message[];
+  /** The turn that is being answered. Its text is in the stream, after `offset`. */
+  turn: { id: string; invocation: InvocationId; offset: string };
+}
+
+export type Chat = typeof chat;
+
+export const chat = stet.object({
+  name: "Chat",
+  state: stet.state<State>(),
+  index: ["title", "touched"],
+  expiresAfter: { days: 30 },
+  onExpiry: "forget",
+  handlers: {
+    /** Returns an address at which a page follows this conversation, for an hour. */
+    watch: stet.shared(async (context) => eventsOf(context).share()),
+
+    /** Shows a question at once. Its answer waits for the earlier ones. */
+    ask: stet.shared(async (context, text: string): Promise<void> => {
+      if (typeof text !== "string" || text.trim() === "" || text.length > QUESTION_CHARACTERS_MAX) {
+        const message = `A question needs 1 to ${QUESTION_CHARACTERS_MAX} characters.`;
+        throw new TerminalError(message, { errorCode: 400 });
+      }
+      const id = context.rand.uuidv4();
+      await eventsOf(context).append({ type: "question", id, text });
+      context.objectSendClient(chat, context.key).answer({ id, text });
+    }),
+
+    /** Stops this turn, if it is still being answered. */
+    stop: stet.shared(async (context, id: string): Promise<void> => {
+      const turn = await context.get("turn");
+      if (turn && turn.id === id) context.invocation(turn.invocation).cancel();
+    }),
+
+    answer: stet.handler(PRIVATE, async (context, { id, text }: Question): Promise<void> => {
+      const self = context.objectSendClient(chat, context.key);
+      // `tidy` runs after this handler, even if that is stopped or killed. If this question was
+      // queued before the last turn's `tidy`, it ends that turn itself.
+      self.tidy();
+      await endTurn(context, { outcome: "stopped" });
+      // A retry that the budget cannot pay for would wait until next month.
+      self.stop(id, rpc.sendOpts({ delay: { minutes: 5 } }));
+
+      const events = eventsOf(context);
+      const { offset } = await events.create({ ttl: { days: 31 }, maxBytes: 2_000_000 });
+      context.set("turn", { id, invocation: context.request().id, offset });
+      context.set("title", (await context.get("title")) ?? [...text].slice(0, 60).join(""));
+      context.set("touched", await context.date.now());
+      const history = await remember(context, { role: "user", content: text });
+      await events.append({ type: "start", id });
+      try {
+        const { refunds } = await events.run(
+          "ask the model",
+          ({ append, signal }) =>
+            askModel(history, (text) => append({ type: "text", text }), signal),
+          {
+            limit: model,
+            cost: { tokens: estimateTokens(history) },
+            used: ({ tokens }) => ({ tokens }),
+            keep: true,
+            maxRetryAttempts: 3,
+          },
+        );
+        for (const order of refunds) {
+          self.refund(order);
+          await remember(context, {
+            role: "system",
+            content: `Order ${order} waits for approval.`,
+          });
+        }
+        await endTurn(context, { outcome: "answered" });
+      } catch (error) {
+        if (!(error instanceof TerminalError) || error instanceof CancelledError) throw error;
+        const resetsAt = error instanceof stet.LimitError ? error.budget?.resetsAt : undefined;
+        await endTurn(context, resetsAt ? { outcome: "refused", resetsAt } : { outcome: "failed" });
+        throw error;
+      }
+    }),
+
+    tidy: stet.handler(PRIVATE, (context) => endTurn(context, { outcome: "stopped" })),
+
+    /** Waits for a person. It is shared, so the conversation goes on meanwhile. */
+    refund: stet.shared(PRIVATE, async (context, order: number): Promise<void> => {
+      const [events, id] = [eventsOf(context), context.rand.uuidv4()];
+      const choice = await context.approval({
+        title: `Refund order ${order}?`,
+        choices: ["Approve", "Decline"],
+        timeout: { days: 1 },
+        // Whoever has a link can use it. To ask a manager instead, mail the links in `send`.
+        show: ({ title, links }) => events.append({ type: "approval", id, title, links }),
+      });
+      if (choice === "Approve") {
+        // A step may run twice, so give your payment provider `id` as its idempotency key.
+        await context.step("refund", () =>
+          console.log(`Refunding order ${order} of ${context.tenant}`),
+        );
+      }
+      const outcomes = { Approve: "was refunded", Decline: "was declined" };
+      const text = `Order ${order} ${choice ? outcomes[choice] : "was not approved in time"}.`;
+      context.objectSendClient(chat, context.key).note(text);
+      await events.append({ type: "decision", id, text });
+    }),
+
+    /** Tells the model what has happened outside of a turn. */
+    note: stet.handler(PRIVATE, async (context, content: string): Promise<void> => {
+      await remember(context, { role: "system", content });
+    }),
+
+    forget: stet.handler(PRIVATE, async (context) => eventsOf(context).delete()),
+  },
+});
+
+interface Question {
+  id: string;
+  text: string;
+}
+
+function eventsOf(context: stet.Features & { key: string }): stet.Stream<ChatEvent> {
+  return context.stream(`chat/${context.key}`);
+}
+
+/** Ends the open turn, if there is one. The history gets the text that pages have shown. */
+async function endTurn(context: stet.ObjectContext<State>, ending: Ending): Promise<void> {
+  const turn = await context.get("turn");
+  if (turn === null) return;
+  const history = (await context.get("history")) ?? [];
+  const events = await eventsOf(context).messages(turn.offset);
+  const content = events.map((event) => (event.type === "text" ? event.text : "")).join("");
+  // Nothing is awaited until the end is appended, so a late stop cannot end the turn twice.
+  if (content !== "") context.set("history", [...history, { role: "assistant", content }]);
+  context.clear("turn");
+  await eventsOf(context).append({ type: "end", id: turn.id, ...ending });
+}
+
+async function remember(context: stet.ObjectContext<State>, message: Message): Promise<Message[]> {
+  const history = [...((await context.get("history")) ?? []), message].slice(-HISTORY_MESSAGES_MAX);
+  context.set("history", history);
+  return history;
+}
