@@ -186,7 +186,7 @@ sql-compat: setup $(ORACLE) test/compat/sql/run.ts ## the same SQL to the origin
 web-ui: setup $(ORACLE) test/compat/web-ui/run.ts ## the original's web UI, in Chromium, with the admin API of Stet
 sdk: setup test/compat/sdk/run.ts ## deployments in Python, Go, Java and Rust; needs those toolchains
 grpc: setup test/compat/grpc/run.ts ## gRPC clients of others call handlers; needs Go, Python, Java with Maven, Chromium
-stream-clients: setup test/compat/streams/run.ts ## clients of others and the chat example follow streams through faults; needs nginx, Python, Chromium
+stream-clients: setup test/compat/streams/run.ts ## clients of others, follow and the AI SDK read streams through faults; needs nginx, Python, Chromium
 frameworks: setup test/compat/frameworks/run.ts ## agent frameworks, Deno, Bun and workerd repeat no recorded step; needs Linux, Python
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
@@ -237,6 +237,7 @@ everything: setup test/faults/everything/run.ts ## all features at once, through
 packages: build .build/types test/product/packages/run.ts ## packages for others, in .build/packages; each is installed and tried
 newcomer: build .build/types test/product/newcomer/run.ts ## from nothing to a first service that is changed and killed, on machines with other tools
 python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff, mypy and pytest for the library and the templates in Python; needs Python 3.11
+agent-template: build .build/types test/product/agent/run.ts ## the agent of stet new, as its README prints it, in Chromium and through faults
 manifests: node_modules/.stet-setup test/product/manifests/run.ts ## Helm, Kubernetes and Compose read what is in deploy/; needs Go
 examples: setup test/product/examples/run.ts ## the examples of docs/examples in all languages do what they show
 ui: setup test/product/console/run.ts ## open every page of the console in Chromium, and take pictures of it

@@ -1,5 +1,4 @@
 /** Plays newcomers: from an empty folder to an answer, changed code, a kill and a restart. */
-import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,6 +10,7 @@ import { OUTPUT, removeParts, VERSION } from "../../../deploy/packages/places.ts
 import { runCommand } from "../../../deploy/packages/run-command.ts";
 import { CELLS, type Cell, JAVASCRIPT, programFolders } from "./cells.ts";
 import { prepareMachine, whyNotPrepared } from "./machine.ts";
+import { APART, whyNoNetwork } from "./own-network.ts";
 
 const NAMES = CELLS.map(({ name }) => name).join(",");
 const LIST = CELLS.map(
@@ -37,13 +37,6 @@ const REASON_CHARACTERS_MAX = 6_000;
 
 /** Such as of a Node that is too old, or of scripts that were not run. */
 const WARNING = /^npm warn .*\bstet@|Ignored build scripts: .*\bstet\b/im;
-
-/** Its first process ends children that others have left, and ends everything when it ends. */
-const APART = [
-  ...(process.getuid?.() === 0 ? [] : ["--map-root-user"]),
-  ...["--net", "--pid", "--fork", "--kill-child", "--mount-proc"],
-  ...["sh", "-c", 'ip link set lo up && "$@"; exit $?', "sh"],
-];
 
 function print(text: string): void {
   process.stdout.write(text);
@@ -74,12 +67,6 @@ async function play(cell: Cell): Promise<void> {
 
 function secondsSince(startMs: number): string {
   return `${((performance.now() - startMs) / 1_000).toFixed(0)} s`;
-}
-
-/** Says why this machine has no network of their own for them; undefined if it has. */
-function whyNoNetwork(): string | undefined {
-  const { status } = spawnSync("unshare", [...APART, "true"]);
-  return status === 0 ? undefined : "no network can be made with unshare and ip (package iproute2)";
 }
 
 async function main(): Promise<number> {
