@@ -1,88 +1,111 @@
-/** The page of `docs/examples/web-chat`, as a person uses it. */
-import { deepStrictEqual, match, ok } from "node:assert";
-import { readFileSync } from "node:fs";
+/** The AI SDK's `useChat` with `chatTransport`, and the 429 of three real clients. */
+import { deepStrictEqual, ok, strictEqual } from "node:assert";
+import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
 import { build } from "esbuild";
 import type { Page } from "playwright-core";
 import { findFreePorts } from "#fixtures/free-ports";
-import { FOLDER, kill, killLeader, register, type Stage, start, until } from "./stage.ts";
+import { MockModel, RETRY_AFTER_MS } from "./mock-model.ts";
+import { FOLDER, kill, killEachNode, ROOT, register, type Stage, start, until } from "./stage.ts";
 
-const CHAT = join(FOLDER, "web-chat");
+const CHAT = join(FOLDER, "ai-sdk");
+const REFUSALS = 3;
 
-async function bundlePage(url: string): Promise<void> {
-  const source = readFileSync(join(CHAT, "page.jsx"), "utf8");
-  await build({
-    stdin: {
-      contents: source.replace("http://localhost:8080", url),
-      resolveDir: CHAT,
-      loader: "jsx",
-    },
-    bundle: true,
-    format: "esm",
-    jsx: "automatic",
-    outfile: join(CHAT, "public", "page.js"),
-  });
-}
+type Say = (line: string) => void;
 
-export async function checkChat(stage: Stage, say: (line: string) => void): Promise<void> {
-  await bundlePage(stage.url);
+export async function checkChat(stage: Stage, say: Say): Promise<void> {
+  const compiler = join(ROOT, "node_modules/typescript/bin/tsc");
+  execFileSync(process.execPath, [compiler, "-p", CHAT, "--checkers", "1"], { stdio: "inherit" });
+  say("the transport has the type that useChat wants");
+  const entryPoints = [join(CHAT, "page.tsx")];
+  await build({ entryPoints, bundle: true, format: "esm", outfile: join(CHAT, "page.js") });
+
+  const [port = 0, modelPort = 0] = await findFreePorts(2);
+  const model = new MockModel();
+  await model.listen(modelPort);
+  const settings = { PORT: `${port}`, MODEL_URL: `http://127.0.0.1:${modelPort}` };
+  const serve = () => start([process.execPath, "ai-sdk/app.ts"], settings);
+  let app = serve();
+  await register(stage, port);
+  await checkBackOff(stage, model, say);
   const page = await stage.browser.newPage({ viewport: { width: 800, height: 560 } });
-  page.on("pageerror", (error) => say(`the page has an error: ${error.message}`));
+  const restart = async (): Promise<void> => {
+    await kill(app);
+    app = serve();
+  };
   try {
-    await talk(stage, page, say);
+    await talk({ stage, page, model, restart }, say);
   } finally {
     await page.screenshot({ path: join(FOLDER, "chat-end.png") });
   }
 }
 
-async function talk(stage: Stage, page: Page, say: (line: string) => void): Promise<void> {
-  const [port = 0, modelPort = 0] = await findFreePorts(2);
-  const model = start([process.execPath, "web-chat/mock-model.js"], { MODEL_PORT: `${modelPort}` });
-  const MODEL_URL = `http://127.0.0.1:${modelPort}/v1`;
-  const settings = { PORT: `${port}`, INGRESS_URL: stage.url, MODEL_URL };
-  const serve = () => start([process.execPath, "web-chat/agent.js"], settings);
-  const agent = serve();
-  await register(stage, port);
-  const texts = () => page.locator(".assistant .text").allTextContents();
-  const shows = (pattern: RegExp) =>
-    until(`the page shows ${pattern}`, async () => pattern.test((await texts()).join("|")));
+async function checkBackOff({ url }: Stage, model: MockModel, say: Say): Promise<void> {
+  model.isFinishing = true;
+  for (const client of ["ai", "openai", "anthropic"]) {
+    model.refusals = REFUSALS;
+    const response = await fetch(`${url}/Providers/${client}`, { method: "POST" });
+    ok(response.ok, await response.text());
+    const times = model.requestsAtMs.splice(0);
+    // Without the header, the first delay would be a second.
+    const gaps = times.slice(1).map((ms, index) => ms - (times[index] ?? ms) >= RETRY_AFTER_MS);
+    deepStrictEqual(gaps, Array(REFUSALS).fill(true));
+    say(`${client}: ${REFUSALS} refusals use up no attempt, and each retry obeys retry-after`);
+  }
+  model.isFinishing = false;
+}
 
-  await page.goto(`${stage.pagesUrl}/web-chat/public/index.html`);
-  await page.getByLabel("Question").fill("Refund order 7");
+interface Scene {
+  readonly stage: Stage;
+  readonly page: Page;
+  readonly model: MockModel;
+  restart(): Promise<void>;
+}
+
+async function talk({ stage, page, model, restart }: Scene, say: Say): Promise<void> {
+  const text = async () => (await page.locator(".assistant").allTextContents()).join("|");
+  const hasStatus = (status: string) =>
+    until(`useChat is ${status}`, async () => (await page.textContent("output")) === status);
+  const goesOn = async (after: string): Promise<void> => {
+    const before = await text();
+    await until(`the page goes on after ${after}`, async () => {
+      const now = await text();
+      const isLatest = now.startsWith(`${model.requestsAtMs.length}.0 `);
+      return isLatest && now.length > (now.startsWith(before) ? before.length : 0) + 30;
+    });
+    await hasStatus("streaming");
+    say(`the page goes on after ${after}`);
+  };
+
+  const isResume = (url: string) => url.endsWith("/resume");
+  const resumed = page.waitForResponse(
+    (it) => isResume(it.url()) && it.request().method() === "POST",
+  );
+  await page.goto(`${stage.pagesUrl}/ai-sdk/index.html#${stage.url}`);
+  await (await resumed).finished();
+  await hasStatus("ready");
+  say("resume: true is no error in a new chat");
+
   await page.getByRole("button").click();
-  await shows(/^Certainly\. I can/);
-  // The model stands still during a fault, so that a slow machine is still in the middle.
-  model.kill("SIGSTOP");
+  await goesOn("the question");
   await page.reload();
-  await shows(/^Certainly\. I can/);
-  model.kill("SIGCONT");
-  await shows(/^Certainly\. I can refund orders, but a person has/);
-  say("the page continues after a reload");
+  await goesOn("a reload");
+  await restart();
+  await until("the model is asked again", () => model.requestsAtMs.length > 1);
+  await goesOn("a killed handler");
+  await killEachNode(stage, goesOn);
 
-  await kill(agent);
-  await page.screenshot({ path: join(FOLDER, "chat-failed.png") });
-  serve();
-  await shows(/^Gladly\. I can refund[^|]*$/);
-  say("the page drops the text of a killed handler");
-
-  await killLeader(stage);
-  const link = page.getByRole("link", { name: "Approve the refund" });
-  await link.waitFor({ timeout: 60_000 });
-  const [text = "", ...others] = await texts();
-  match(text, /^(Certainly|Gladly|Of course)\. I can refund orders, [^|]* one whole answer\.$/);
-  deepStrictEqual(others, []);
-  await page.screenshot({ path: join(FOLDER, "chat-approval.png") });
-  say("the page has one whole answer after a killed leader");
-
-  const [approval] = await Promise.all([page.waitForEvent("popup"), link.click()]);
-  await approval.getByRole("button").waitFor();
-  ok(await page.getByText("refund of order 7: waiting").isVisible(), "opening the link approves");
-  await approval.getByRole("button").click();
-  await shows(/\|The order is refunded\.$/);
-  await until("the answer has ended", () => page.getByRole("button").isEnabled());
+  model.isFinishing = true;
+  await hasStatus("ready");
+  const shown = await text();
+  const words = shown.trim().split(" ");
+  deepStrictEqual(
+    words,
+    words.map((_, index) => `${model.requestsAtMs.length}.${index}`),
+  );
   await page.reload();
-  await shows(/\|The order is refunded\.$/);
-  deepStrictEqual(await texts(), [text, "The order is refunded."]);
-  say("the link approves the refund, and the recorded chat is what the page has shown");
+  await page.locator(".assistant").waitFor();
+  strictEqual(await text(), shown);
+  say(`the page has one whole answer of ${words.length} words, which is the recorded one`);
 }

@@ -1,4 +1,7 @@
-/** Clients of others follow one answer through reloads, a killed handler and killed nodes. */
+/**
+ * Clients of others follow one answer through reloads and a killed handler, and `follow` through
+ * killed nodes too. The others may give up then, so they resume from their offsets in the end.
+ */
 import { deepStrictEqual, ok } from "node:assert";
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
@@ -9,7 +12,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { findFreePorts } from "#fixtures/free-ports";
 import { applyResets, isReset } from "#libraries/page/index";
-import { kill, killLeader, register, type Stage, start, until } from "./stage.ts";
+import { kill, killEachNode, register, type Stage, start, until } from "./stage.ts";
 
 const WORD_MS = 40;
 
@@ -18,21 +21,18 @@ interface Reader {
   /** Ends it, and starts it again at the offset that it has saved. */
   reload(): Promise<void>;
   received(): Promise<readonly unknown[]>;
-  /** How often the program around the client had to open the stream again. */
-  reopened(): Promise<number>;
   close(): Promise<void>;
 }
 
 function programReader(name: string, command: readonly string[]): Reader {
   const received: unknown[] = [];
-  let [offset, reopened] = ["-1", 0];
+  let offset = "-1";
   const open = (): ChildProcess => {
     const child = start([...command, offset], {}, true);
     createInterface({ input: child.stdout as Readable }).on("line", (line) => {
-      const said = JSON.parse(line) as { messages?: unknown[]; offset?: string };
-      if (said.messages === undefined) reopened++;
-      received.push(...(said.messages ?? []));
-      offset = said.offset ?? offset;
+      const said = JSON.parse(line) as { messages: unknown[]; offset: string };
+      received.push(...said.messages);
+      offset = said.offset;
     });
     return child;
   };
@@ -44,22 +44,20 @@ function programReader(name: string, command: readonly string[]): Reader {
       child = open();
     },
     received: async () => received,
-    reopened: async () => reopened,
     close: () => kill(child),
   };
 }
 
-async function browserReader({ browser, pagesUrl }: Stage, url: string) {
+async function browserReader({ browser, pagesUrl }: Stage, file: string, url: string) {
   const page = await browser.newPage();
-  await page.goto(`${pagesUrl}/readers/events.html#${url}`);
+  await page.goto(`${pagesUrl}/readers/${file}#${url}`);
   const saved = (member: string) =>
     page.evaluate<unknown[]>(`JSON.parse(sessionStorage.saved ?? "{}").${member} ?? []`);
   return {
-    name: "Chromium, EventSource",
+    name: `Chromium, ${file}`,
     reload: async () => void (await page.reload()),
     received: () => saved("received"),
     shown: () => saved("shown"),
-    reopened: () => page.evaluate<number>("Number(sessionStorage.reopened ?? 0)"),
     close: () => page.close(),
   };
 }
@@ -85,7 +83,7 @@ async function startModel(port: number) {
 }
 
 export async function checkClients(stage: Stage, say: (line: string) => void): Promise<void> {
-  const { cluster, url } = stage;
+  const { url } = stage;
   const [port = 0, modelPort = 0] = await findFreePorts(2);
   const requests = await startModel(modelPort);
   const settings = {
@@ -102,19 +100,19 @@ export async function checkClients(stage: Stage, say: (line: string) => void): P
     return (await response.json()) as T;
   };
   const { path } = await ask<{ path: string }>("/Writer/one/share", "POST");
-  const inBrowser = await browserReader(stage, url + path);
+  const inBrowser = await browserReader(stage, "follow.html", url + path);
   const readers: Reader[] = ["sse", "long-poll"].flatMap((live) => [
     programReader(`JavaScript, ${live}`, [process.execPath, "readers/reader.js", url + path, live]),
     programReader(`Python, ${live}`, ["python3", "readers/reader.py", url + path, live]),
   ]);
-  readers.push(inBrowser);
-  const goOn = async (after: string): Promise<void> => {
-    const counts = await Promise.all(readers.map(async (each) => (await each.received()).length));
+  readers.push(await browserReader(stage, "events.html", url + path), inBrowser);
+  const goOn = async (after: string, some = readers): Promise<void> => {
+    const counts = await Promise.all(some.map(async (each) => (await each.received()).length));
     const count = Math.max(...counts) + 20;
-    for (const { name, received } of readers) {
+    for (const { name, received } of some) {
       await until(`${name} goes on after ${after}`, async () => (await received()).length > count);
     }
-    say(`all readers go on after ${after}`);
+    say(`${some === readers ? "all readers go" : "follow goes"} on after ${after}`);
   };
 
   await fetch(`${url}/Writer/one/answer/send`, {
@@ -127,15 +125,7 @@ export async function checkClients(stage: Stage, say: (line: string) => void): P
   await kill(handler);
   handler = serve();
   await goOn("a killed handler");
-  const leader = await killLeader(stage);
-  // With the other two, each reader loses the node that it is connected to.
-  for (const index of [leader, (leader + 1) % 3, (leader + 2) % 3]) {
-    cluster.signal(index, "SIGKILL");
-    await cluster.exited(index);
-    await goOn(index === leader ? "a killed leader" : "another killed node");
-    cluster.startNode(index);
-    await cluster.waitUntilSettled();
-  }
+  await killEachNode(stage, (after) => goOn(after, [inBrowser]));
   await until("earlier attempts have ended their requests", () => requests.size === 1);
   const finishing = setInterval(() => {
     for (const response of requests) response.end();
@@ -146,10 +136,11 @@ export async function checkClients(stage: Stage, say: (line: string) => void): P
   const all = await ask<unknown[]>(path);
   ok(all.filter(isReset).length >= 2, "the killed handler and the killed leader leave resets");
   deepStrictEqual([applyResets([], all), await ask(`${path}&view=committed`)], [answer, answer]);
-  for (const { name, received, reopened } of readers) {
+  for (const reader of readers) if (reader !== inBrowser) await reader.reload();
+  for (const { name, received } of readers) {
     await until(`${name} has the end`, async () => (await received()).length >= all.length);
     deepStrictEqual(await received(), all, `${name} has a gap or a repeat`);
-    say(`${name}: all ${all.length} messages once; its program reopened ${await reopened()} times`);
+    say(`${name}: all ${all.length} messages once`);
   }
   deepStrictEqual(await inBrowser.shown(), answer);
   for (const reader of readers) await reader.close();

@@ -1,4 +1,4 @@
-// `make stream-clients`: clients of others, and the chat example, follow streams through faults.
+// `make stream-clients`: clients of others and the library for pages read through faults.
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
@@ -14,8 +14,9 @@ import { install, killAll, startNginx } from "./stage.ts";
 const HELP = `Usage: node test/compat/streams/run.ts [options]
 
 Starts three nodes behind nginx with default settings. The Durable Streams clients for JavaScript
-and Python, Chromium's EventSource and the page of docs/examples/web-chat follow answers while they
-are reloaded, and while handlers and nodes are killed. Logs and pictures go to .build/streams.
+and Python, Chromium's EventSource, follow, and the AI SDK's useChat read answers while they are
+reloaded, and while handlers and nodes are killed. Steps also get the 429 of the AI SDK and of the
+clients of OpenAI and Anthropic. Logs and pictures go to .build/streams.
 
 Options:
   --only clients|chat   run one of the two checks

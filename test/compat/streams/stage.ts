@@ -1,12 +1,13 @@
 /** Three nodes behind nginx, and the programs around them. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, openSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import type { Browser } from "playwright-core";
+import { VERSION } from "../../../deploy/packages/places.ts";
 import type { TestCluster } from "../../faults/failover/cluster.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
@@ -64,31 +65,50 @@ export async function until(what: string, isTrue: () => Promise<boolean> | boole
 }
 
 export function register({ cluster }: Stage, port: number): Promise<void> {
-  const attempt = () => cluster.register(`http://127.0.0.1:${port}`).then(() => true);
-  return until("the deployment answers", () => attempt().catch(() => false));
+  const body = JSON.stringify({ uri: `http://127.0.0.1:${port}`, apply_rules: true });
+  const request = { method: "POST", headers: { "content-type": "application/json" }, body };
+  const url = `http://${cluster.nodes[0]?.addresses.admin}/deployments`;
+  return until("the deployment answers", async () => (await fetch(url, request)).ok);
 }
 
-export async function killLeader({ cluster }: Stage): Promise<number> {
+/** Kills and restarts the leader, and then the others, so that each reader loses its own node. */
+export async function killEachNode(
+  { cluster }: Stage,
+  meanwhile: (what: string) => Promise<void>,
+): Promise<void> {
   let leader: number | undefined;
   await until("there is a leader", async () => {
     leader = (await cluster.leaders()).get(0);
     return leader !== undefined;
   });
-  cluster.signal(leader ?? 0, "SIGKILL");
-  await cluster.exited(leader ?? 0);
-  return leader ?? 0;
+  for (const step of [0, 1, 2]) {
+    const index = ((leader ?? 0) + step) % 3;
+    cluster.signal(index, "SIGKILL");
+    await cluster.exited(index);
+    await meanwhile(step === 0 ? "a killed leader" : "another killed node");
+    cluster.startNode(index);
+    await cluster.waitUntilSettled();
+  }
 }
 
 export async function install(): Promise<void> {
   const run = promisify(execFile);
   mkdirSync(FOLDER, { recursive: true });
   writeFileSync(join(FOLDER, "programs.log"), "");
-  const [readers, chat] = [join(FOLDER, "readers"), join(FOLDER, "web-chat")];
+  const [readers, chat] = [join(FOLDER, "readers"), join(FOLDER, "ai-sdk")];
   cpSync(join(import.meta.dirname, "readers"), readers, { recursive: true });
   cpSync(join(ROOT, ".build", "page.mjs"), join(readers, "page.mjs"));
-  const filter = (path: string) => !path.endsWith("node_modules");
-  cpSync(join(ROOT, "docs/examples/web-chat"), chat, { recursive: true, filter });
-  for (const cwd of [readers, chat]) await run("npm", ["install", "--ignore-scripts"], { cwd });
+  cpSync(join(import.meta.dirname, "ai-sdk"), chat, { recursive: true });
+  cpSync(
+    join(ROOT, ".build/library", `stet-library-${VERSION}.tgz`),
+    join(chat, "stet-library.tgz"),
+  );
+  // npm would keep the library of an earlier build, which has the same version.
+  for (const path of ["node_modules/stet-library", "node_modules/.package-lock.json"]) {
+    rmSync(join(chat, path), { recursive: true, force: true });
+  }
+  const words = ["install", "--ignore-scripts", "--no-package-lock", "--prefer-offline"];
+  for (const cwd of [readers, chat]) await run("npm", words, { cwd });
   const pip = ["install", "-q", "--target", ".", "--upgrade", "-r", "requirements.txt"];
   await run("python3", ["-m", "pip", ...pip], { cwd: readers });
 }
