@@ -1,5 +1,4 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 // With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
@@ -20,8 +19,7 @@ const writer = restate.service({
   name: "Writer",
   handlers: {
     answer: async (context: restate.Context, user: string): Promise<string> => {
-      const url = process.env["INGRESS_URL"] ?? "http://localhost:8080";
-      const stream = streamOf(context, `answers/${user}`, { url });
+      const stream = streamOf(context, `answers/${user}`);
       return stream.run("ask model", async ({ append, flush }) => {
         let text = "";
         for await (const token of askModel()) {

@@ -1,19 +1,16 @@
 # Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-# Set INGRESS_URL if the ingress is not at http://localhost:8080.
 # With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 #
 #   curl localhost:8080/Writer/answer --json '"ada"'    # "Ship it today"
 #   curl localhost:8080/stet.streams/answers/ada    # ["Do"," not",{"stet":"reset","drop":2},"Ship"
 #   curl 'localhost:8080/stet.streams/answers/ada?view=committed'    # ["Ship"," it"," today"]
 import json
-import os
 import urllib.request
 from typing import Any, Iterator
 
 import serving
 from restate import Context, Service
 
-INGRESS_URL = os.environ.get("INGRESS_URL", "http://localhost:8080")
 writer = Service("Writer")
 runs = 0
 
@@ -27,19 +24,20 @@ def ask_model() -> Iterator[str]:
         raise ConnectionError("the model has hung up")
 
 
-def post(path: str, messages: list) -> bytes:
+def post(url: str, messages: list) -> bytes:
     """Raises an error if Stet refuses, which also ends a run that a later one has replaced."""
     headers = {"content-type": "application/json"}
-    request = urllib.request.Request(INGRESS_URL + path, json.dumps(messages).encode(), headers)
+    request = urllib.request.Request(url, json.dumps(messages).encode(), headers)
     with urllib.request.urlopen(request, timeout=60) as response:
         return response.read()
 
 
-def write_draft(begin: str) -> dict:
-    draft = json.loads(post(begin, []))
+def write_draft(context: Context, begin: str) -> dict:
+    ingress = context.request().attempt_headers["stet-ingress-url"]
+    draft = json.loads(post(ingress + begin, []))
     tokens = []
     for token in ask_model():
-        post(draft["path"], [token])
+        post(ingress + draft["path"], [token])
         tokens.append(token)
     return {"text": "".join(tokens), "commit": {"draft": draft["id"], "messages": len(tokens)}}
 
@@ -53,7 +51,7 @@ async def answer(context: Context, user: str) -> str:
 
     opened = await stream("open", {})
     # If the step fails for good, the end of the invocation discards its draft.
-    written = await context.run_typed("ask model", write_draft, begin=opened["begin"])
+    written = await context.run_typed("ask model", lambda: write_draft(context, opened["begin"]))
     await stream("commit", written["commit"])
     return written["text"]
 

@@ -66,7 +66,7 @@ const follower = (name: string, metadata = {}) =>
   restate.service({ name, metadata, options, handlers: { follow } });
 
 /** The function that the manual tells users to copy. */
-const manual = readFileSync(new URL("../../../docs/agents.md", import.meta.url), "utf8");
+const manual = readFileSync(new URL("../../../docs/built-in-services.md", import.meta.url), "utf8");
 const printed = /^function withResponse.*?^}/ms.exec(manual)?.[0];
 const withResponse = new Function(`return ${printed}`)() as (error: object) => Error;
 

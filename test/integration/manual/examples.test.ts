@@ -62,7 +62,6 @@ function onRealNode(name: string, act: Act): Promise<void> {
 
 async function inTestServer(name: string, act: Act): Promise<void> {
   await using server = await TestServer.start({ ...imported.get(name), logger: () => undefined });
-  if (name === "stream.ts") vi.stubEnv("INGRESS_URL", server.baseUrl());
   await act({ ingress: server.baseUrl(), admin: server.adminAPIBaseUrl() });
 }
 

@@ -1,5 +1,4 @@
 // Streams the answer of a model from a step. The first run fails halfway, and Stet takes it back.
-// Set INGRESS_URL if the ingress is not at http://localhost:8080.
 // With tenants, give the service the metadata stet.scope = "confined", to keep streams apart.
 //
 //   curl localhost:8080/Writer/Answer --json '"ada"'    # "Ship it today"
@@ -24,7 +23,6 @@ import (
 	"github.com/restatedev/sdk-go/server"
 )
 
-var stetURL = cmp.Or(os.Getenv("INGRESS_URL"), "http://localhost:8080")
 var runs atomic.Int32
 
 // Simulates a model whose first answer breaks off.
@@ -42,11 +40,12 @@ func askModel(onToken func(string) error) error {
 }
 
 // Fails if Stet refuses, which also ends a run that a later one has replaced.
-func post(ctx context.Context, path string, messages ...string) ([]byte, error) {
+func post(ctx restate.RunContext, path string, messages ...string) ([]byte, error) {
+	stetURL := http.Header(ctx.Request().AttemptHeaders).Get("stet-ingress-url")
 	body, _ := json.Marshal(messages)
 	request, err := http.NewRequestWithContext(ctx, "POST", stetURL+path, bytes.NewReader(body))
 	if err != nil {
-		return nil, errors.New("INGRESS_URL is not a URL")
+		return nil, errors.New("the header stet-ingress-url is not a URL")
 	}
 	request.Header.Set("content-type", "application/json")
 	response, err := http.DefaultClient.Do(request)
@@ -66,7 +65,7 @@ type Written struct {
 	Messages    int
 }
 
-func writeDraft(ctx context.Context, begin string) (written Written, err error) {
+func writeDraft(ctx restate.RunContext, begin string) (written Written, err error) {
 	var draft struct{ ID, Path string }
 	answer, err := post(ctx, begin)
 	if err != nil {
