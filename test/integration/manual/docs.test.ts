@@ -11,6 +11,8 @@ import * as restate from "@restatedev/restate-sdk/fetch";
 import { transform } from "esbuild";
 import protobuf from "protobufjs";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { chartValues, renderChart, type YamlMap } from "#fixtures/deploy/chart";
+import { parseYaml } from "#fixtures/deploy/yaml";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
@@ -19,6 +21,8 @@ import { registerSample } from "#fixtures/sample/registration";
 import { Receiver } from "#fixtures/webhooks";
 import { serveGrpc } from "#libraries/endpoint/index";
 import { loadConfiguration } from "#platform/config/index";
+import libraryPackage from "../../../deploy/packages/library/manifest.json" with { type: "json" };
+import serverPackage from "../../../package.json" with { type: "json" };
 import {
   type CodeBlock,
   readCodeBlocks,
@@ -27,9 +31,7 @@ import {
 import { runnerOf, withAddresses } from "../../product/examples/page-commands.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const PACKAGE = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
-  readonly exports: Readonly<Record<string, string>>;
-};
+const OWN_PACKAGES = [serverPackage, libraryPackage];
 
 const MAKEFILE = readFileSync(join(ROOT, "Makefile"), "utf8");
 
@@ -173,13 +175,22 @@ test.each(ofLanguage("proto"))("%s can be read", (_, { text }) => {
 
 test.each(ofLanguage("js", "ts"))("%s compiles, and its packages exist", async (_, { text }) => {
   // A handler, as it stands within a service.
-  const source = /^\w+: /.test(text) ? `({ ${text} })` : text;
+  const member = /^\w+: /.test(text) ? `({ ${text} })` : text;
+  // The body of a handler, which may return.
+  const source = /^(import|export) /m.test(text) ? member : `async () => {\n${member}\n}`;
   const { code } = await transform(source, { loader: "ts", format: "esm", target: "es2024" });
   for (const [, name = ""] of code.matchAll(/from "([^"]+)"/g)) {
-    const own = /^stet\/(.*)/.exec(name)?.[1];
+    const own = OWN_PACKAGES.find((each) => each.name === name.split("/")[0]);
     if (own === undefined) createRequire(import.meta.url).resolve(name);
-    else expect(PACKAGE.exports).toHaveProperty([`./${own}`]);
+    else expect(own.exports).toHaveProperty([name.replace(own.name, ".")]);
   }
+});
+
+test.each(ofLanguage("yaml"))("%s has values that change the chart", (_, { text }) => {
+  const [values] = parseYaml(text) as [YamlMap];
+
+  expect(Object.keys(chartValues())).toEqual(expect.arrayContaining(Object.keys(values)));
+  expect(renderChart(values).manifests.size).toBeGreaterThan(renderChart().manifests.size);
 });
 
 test.each(ofLanguage("sql"))("%s is a query", async (_, { text }) => {
@@ -189,7 +200,7 @@ test.each(ofLanguage("sql"))("%s is a query", async (_, { text }) => {
 
 test("every block says what it is", () => {
   // `make examples` compiles those of the second line; the test of the outbox runs `pgsql`.
-  const known = ["", "sh", "toml", "json", "proto", "js", "ts", "sql", "pgsql", "text"];
+  const known = ["", "sh", "toml", "yaml", "json", "proto", "js", "ts", "sql", "pgsql", "text"];
   known.push("python", "go", "java", "rust");
   expect(blocks.length).toBeGreaterThan(20);
   expect(blocks.filter(({ language }) => !known.includes(language)).map(titleOf)).toEqual([]);

@@ -1,6 +1,5 @@
 // Handlers that are written with `stet-library`, in a test server.
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -332,20 +331,6 @@ test("a limit that no service has carried to Stet refuses its step", async () =>
 
 describe("the manual", () => {
   const acme = { scope: "manual" };
-
-  test("prints only code that runs here", () => {
-    const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
-    const dense = (code: string) => code.replace(/^import .*/m, "").replaceAll(/,?\s+/g, "");
-    const [, inReadme] = read("../../../README.md").split("## An agent for many tenants");
-    const pages = read("../../../docs/library.md") + inReadme;
-    const blocks = [...pages.matchAll(/```ts\n(.*?)```/gs)];
-    const source = dense(read("library-manual.ts"));
-
-    expect(blocks).not.toEqual([]);
-    expect(blocks.map(([, code = ""]) => code).filter((it) => !source.includes(dense(it)))).toEqual(
-      [],
-    );
-  });
 
   test("answers, lists and counts as it says", async () => {
     const [chat, shop] = [server.client(manual.chat, "a", acme), server.client(manual.shop, acme)];

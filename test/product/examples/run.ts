@@ -86,7 +86,10 @@ async function prepare(language: Language): Promise<"ready" | "skipped" | "faile
   const { name, folder, page, prepare: steps } = language;
   cpSync(join(SOURCES, name), folder, { recursive: true });
   if (page !== undefined) {
-    const [block] = readCodeBlocks().filter((each) => each.language === name);
+    // `make python` runs the blocks that need the library.
+    const block = readCodeBlocks().find(
+      (each) => each.language === name && !/^import stet$/m.test(each.text),
+    );
     mkdirSync(dirname(join(folder, page)), { recursive: true });
     writeFileSync(join(folder, page), block?.text ?? "");
   }

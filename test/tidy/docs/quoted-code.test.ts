@@ -1,0 +1,36 @@
+// Pages quote these files, which `make agent-template`, `make stream-clients` and the tests of the
+// library compile and run.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { ROOT } from "../source-files.ts";
+
+const QUOTED = [
+  "src/cli/templates/agent/typescript/src/chat.ts",
+  "src/cli/templates/agent/common/public/page.js",
+  "test/compat/streams/ai-sdk/chat.ts",
+  "test/compat/streams/ai-sdk/page.tsx",
+  "test/integration/testing/library-manual.ts",
+];
+
+function read(path: string): string {
+  return readFileSync(join(ROOT, path), "utf8");
+}
+
+function dense(code: string): string {
+  return code.replace('import * as stet from "stet-library";', "").replaceAll(/,?\s+/g, "");
+}
+
+test.each([
+  ["docs/agents.md", "# Agents"],
+  ["docs/library.md", "# The library"],
+  ["README.md", "## An agent for many tenants"],
+])("%s prints only code that runs", (page, heading) => {
+  const sources = dense(QUOTED.map(read).join("\n"));
+  const text = read(page).slice(read(page).indexOf(heading));
+  const blocks = [...text.matchAll(/```[jt]s\n(.*?)```/gs)];
+  const parts = blocks.flatMap(([, code = ""]) => code.split("// …"));
+
+  expect(parts).not.toEqual([]);
+  expect(parts.filter((part) => !sources.includes(dense(part)))).toEqual([]);
+});
