@@ -14,6 +14,8 @@ x-environment: &environment
   STET_PRESET_REQUIRE_PROTECTION: "false"
   # Two copies before a record counts: any one node may be lost.
   STET_PRESET_DEFAULT_REPLICATION: 2
+  # Links and pages reach the cluster here.
+  STET_PRESET_STREAMS__ADVERTISED_ADDRESS: http://localhost:8080
   STET_PRESET_METADATA_CLIENT__ADDRESSES: '["http://stet-1:5122","http://stet-2:5122","http://stet-3:5122"]'
 
 x-node: &node
@@ -31,7 +33,7 @@ x-node: &node
   ulimits:
     nofile: 65536
   # Handlers that run on this machine: register them as http://host.docker.internal:<port>.
-  # A handler in a container of this network needs STET_INGRESS_URL=http://stet-1:8080 for streams.
+  # For their streamed steps, give them STET_INGRESS_URL=http://localhost:8080.
   extra_hosts: ["host.docker.internal:host-gateway"]
 
 services:
@@ -43,7 +45,6 @@ services:
       STET_PRESET_NODE_NAME: stet-1
       STET_PRESET_FORCE_NODE_ID: 1
       STET_PRESET_ADVERTISED_ADDRESS: http://stet-1:5122
-      STET_PRESET_INGRESS__ADVERTISED_ADDRESS: http://localhost:8080
       # Exactly one node creates the cluster; the others wait until it takes them in.
       STET_PRESET_AUTO_PROVISION: "true"
     ports: ["8080:8080", "9070:9070", "5122:5122"]
@@ -57,7 +58,6 @@ services:
       STET_PRESET_NODE_NAME: stet-2
       STET_PRESET_FORCE_NODE_ID: 2
       STET_PRESET_ADVERTISED_ADDRESS: http://stet-2:5122
-      STET_PRESET_INGRESS__ADVERTISED_ADDRESS: http://localhost:28080
       STET_PRESET_AUTO_PROVISION: "false"
     ports: ["28080:8080", "29070:9070", "25122:5122"]
     volumes: ["stet-2:/var/lib/stet"]
@@ -70,7 +70,6 @@ services:
       STET_PRESET_NODE_NAME: stet-3
       STET_PRESET_FORCE_NODE_ID: 3
       STET_PRESET_ADVERTISED_ADDRESS: http://stet-3:5122
-      STET_PRESET_INGRESS__ADVERTISED_ADDRESS: http://localhost:38080
       STET_PRESET_AUTO_PROVISION: "false"
     ports: ["38080:8080", "39070:9070", "35122:5122"]
     volumes: ["stet-3:/var/lib/stet"]

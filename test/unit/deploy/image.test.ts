@@ -57,8 +57,7 @@ describe("the image", () => {
 
   test("has all that the build reads before it is run", () => {
     const makefile = readFileSync(`${ROOT}Makefile`, "utf8");
-    const folders =
-      /^SOURCES = \$\(shell find (.*?) -type f/m.exec(makefile)?.[1]?.split(" ") ?? [];
+    const folders = /^SOURCES = \$\(shell find (.*?) -path /m.exec(makefile)?.[1]?.split(" ") ?? [];
 
     expect(folders).not.toEqual([]);
     for (const path of [...folders, "package.json", "package-lock.json", "Makefile", ".npmrc"]) {
@@ -80,6 +79,8 @@ describe("the image", () => {
       "--from=build /stet/src/cli/launcher.js /opt/stet/src/cli/",
       "--from=build /stet/.build/revision /stet/.build/licences.txt /stet/.build/*.mjs /opt/stet/.build/",
       "--from=build /stet/.build/ui /opt/stet/.build/ui",
+      "--from=build /stet/.build/library /opt/stet/.build/library",
+      "--from=build /stet/.build/templates /opt/stet/.build/templates",
     ]);
     expect(only(final, "RUN").join()).toContain(
       "ln -s /opt/stet/src/cli/launcher.js /usr/local/bin/stet",

@@ -23,7 +23,7 @@ const texts = new Map([
 ]);
 
 /** Variables that are no keys of the configuration: the file of it, the image, who the CLI asks. */
-const OTHER_VARIABLES = new Set(["STET_CONFIG", "STET_IMAGE", "STET_ADDRESS"]);
+const OTHER_VARIABLES = new Set(["STET_INGRESS_URL", "STET_CONFIG", "STET_IMAGE", "STET_ADDRESS"]);
 
 const variables = new Set(
   [...KNOWN_KEYS.keys()].map(
