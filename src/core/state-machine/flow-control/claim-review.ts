@@ -10,7 +10,12 @@ import { ensureClaims } from "./attempts.ts";
 import { awaitedTicket, changeClaims, claimsDeadlineOf, claimsOf } from "./claims.ts";
 import { endLease, lacksLease, startLease } from "./leases.ts";
 import { limitLevelsWithRules } from "./levels.ts";
-import { completePermitRequest, expirePermitRequests, withdrawPermitRequests } from "./permits.ts";
+import {
+  completePermitRequest,
+  expirePermitRequests,
+  keepDeliveredPermits,
+  withdrawPermitRequests,
+} from "./permits.ts";
 import { returnTicketsOnServiceHold, returnUnusedTickets } from "./returns.ts";
 import { hasCancelSignal, levelsHeldUntilEnd } from "./ticket-plan.ts";
 import { requestNextTicketOrStart, ticketCollectorOf } from "./ticket-responses.ts";
@@ -68,6 +73,7 @@ export function interruptWaitsOnCancel(
   selects: (permit: Permit) => boolean = () => true,
 ): void {
   const withdrawn = withdrawPermitRequests(turn, id, selects);
+  keepDeliveredPermits(turn, id, selects);
   const awaited = awaitedTicket(claimsOf(turn.state, id));
   signal();
   for (const permit of withdrawn) {

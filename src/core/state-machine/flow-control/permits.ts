@@ -122,6 +122,22 @@ export function cancelLatePermitRequest(
 }
 
 /**
+ * Notes that the selected permits are older than a new cancellation. The handler may be using them,
+ * even if it had requested them after an earlier one.
+ */
+export function keepDeliveredPermits(
+  turn: Turn,
+  id: InvocationId,
+  selects: (permit: Permit) => boolean,
+): void {
+  const { permits } = claimsOf(turn.state, id);
+  const isLate = (permit: Permit) => permit.calleeId !== undefined && selects(permit);
+  if (!permits.some(isLate)) return;
+  const kept = permits.map((each) => (isLate(each) ? { ...each, calleeId: undefined } : each));
+  changeClaims(turn, id, { permits: kept });
+}
+
+/**
  * Handles a permit that its limit has just granted. If the invocation is still waiting for
  * concurrency slots, it only holds the permit for a limited time (its lease). The permit is written
  * to the journal when the attempt starts, since it cannot be taken back after that.
