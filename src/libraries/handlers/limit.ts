@@ -104,12 +104,19 @@ export type SelectedLimit<Unit extends string = string, Key = string> =
 
 const BUDGET_PERIODS = { hour: "1h", day: "1d", month: "1mo" } as const;
 
-/** The rules of each limit in this process. A later limit of the same name replaces the earlier. */
-const declared = new Map<string, { readonly rules: readonly object[]; isPublished: boolean }>();
+interface Declaration {
+  readonly rules: readonly object[];
+  readonly hasSettings: boolean;
+  /** Whether a service has these rules in its metadata. */
+  isPublished: boolean;
+}
+
+/** The limits of this process, by name. */
+const declared = new Map<string, Declaration>();
 
 /**
  * Declares a limit for the whole cluster. Services that are defined afterwards carry its rules to
- * Stet. A limit without settings declares nothing, and follows the rules that operators set.
+ * Stet. A limit without settings follows the rules that operators set.
  */
 export function limit<const Options extends LimitOptions = Record<never, never>>(
   name: string,
@@ -121,15 +128,14 @@ export function limit(name: string, given: object = {}): Limit {
   const { each, eachKey, units: named = [], ...whole }: LimitOptions = given;
   const levels = [whole, each, eachKey].filter((rule) => rule !== undefined);
   const settings = levels.map((rule) => fieldsOf(rule, `The limit ${name}`));
+  const hasSettings = settings.some((fields) => Object.keys(fields).length > 0);
   const rules = settings.map((fields, depth) => ({
     pattern: name + "/*".repeat(depth),
-    ...(depth === 0 && { back_off_on: [PROVIDER_BUSY] }),
+    ...(depth === 0 && hasSettings && { back_off_on: [PROVIDER_BUSY] }),
     ...(depth === 1 && each !== undefined && { scoped: true }),
     ...fields,
   }));
-  const isEmpty = settings.every((fields) => Object.keys(fields).length === 0);
-  if (isEmpty) declared.delete(name);
-  else declared.set(name, { rules, isPublished: false });
+  declare(name, { rules, hasSettings, isPublished: false });
   const amounts = levels.flatMap(({ rate, budget }) => [...listOf(rate), ...listOf(budget)]);
   const used = amounts.flatMap((amount) => (typeof amount === "string" ? [] : Object.keys(amount)));
   const units = [...new Set([...named, ...used])].filter((it) => it !== "per" && it !== "calls");
@@ -145,6 +151,18 @@ export function limit(name: string, given: object = {}): Limit {
   };
 }
 
+/** A limit may be declared anew once services carry it. It never loses its settings. */
+function declare(name: string, next: Declaration): void {
+  const earlier = declared.get(name);
+  if (earlier?.hasSettings === true) {
+    if (!next.hasSettings || JSON.stringify(next.rules) === JSON.stringify(earlier.rules)) return;
+    if (!earlier.isPublished) {
+      throw new TypeError(`The limit ${name} is declared twice. Declare it once, and import it`);
+    }
+  }
+  declared.set(name, next);
+}
+
 /** Returns the value of `stet.rules`: the rules of all limits that are declared so far. */
 export function publishRules(): string | undefined {
   const limits = [...declared.values()];
@@ -154,7 +172,8 @@ export function publishRules(): string | undefined {
 
 /** @throws TypeError if no service tells Stet about the limit, which would then limit nothing */
 export function requirePublished({ name }: SelectedLimit): void {
-  if (declared.get(name)?.isPublished !== false) return;
+  const { hasSettings, isPublished } = declared.get(name) ?? {};
+  if (!hasSettings || isPublished) return;
   const remedy = "Declare it before the service; give a plain service metadata: stet.metadata()";
   throw new TypeError(`No service carries the rules of the limit ${name}. ${remedy}`);
 }

@@ -21,7 +21,7 @@ export class LimitError extends TerminalError {
     const { budget: text, ...others } = metadata;
     const budget = text === undefined ? undefined : budgetOf(JSON.parse(text));
     // The remainder of a shared budget would tell a tenant how much the others use.
-    const isShared = budget !== undefined && budget.level.split("/")[1] !== tenant;
+    const isShared = budget !== undefined && (budget.level.split("/")[1] ?? "") !== tenant;
     const shown = isShared
       ? `The budget of the limit "${budget.level}" is spent until ${budget.resetsAt}`
       : message;

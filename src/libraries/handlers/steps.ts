@@ -37,8 +37,13 @@ export function* plainStep<T>(
   retries: RunOptions<T>,
 ): Operation<T> {
   const { signal, abort } = stepSignal(context);
+  // After a cancellation, a client's own abort error would fail the whole attempt.
+  const run = () =>
+    backingOff(action)({ signal }).catch((error: unknown) => {
+      throw signal.aborted ? signal.reason : error;
+    });
   try {
-    return yield* wait(context.run(name, () => backingOff(action)({ signal }), retries));
+    return yield* wait(context.run(name, run, retries));
   } catch (error) {
     abort(error);
     throw error;

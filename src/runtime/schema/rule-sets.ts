@@ -60,7 +60,11 @@ export function applyRuleSet(
       refuse(`The rule '${name}' belongs to the set '${owner}'. Use replace to take it over`);
     }
   }
-  const ofCode = set.ofCode?.filter(({ pattern }) => !declared.has(pattern)) ?? [];
+  const isFree = (rule: RuleDeclaration) =>
+    !onlyBacksOff(rule) ||
+    !before.has(rule.pattern) ||
+    before.get(rule.pattern)?.set === RULES_METADATA;
+  const ofCode = set.ofCode?.filter((rule) => !declared.has(rule.pattern) && isFree(rule)) ?? [];
   const names = set.ofCode === undefined ? [set.name] : [set.name, RULES_METADATA];
   const wanted = new Set([...declared, ...ofCode.map(({ pattern }) => pattern)]);
   const gone = document.rules.filter(
@@ -105,11 +109,18 @@ export function applyDeploymentRules(
     const change = compare(before.get(rule.pattern), rule);
     const { set = RULES_METADATA, pattern } = rule;
     const isOwned = set !== RULES_METADATA && !inFile.has(pattern);
-    const reason = isOwned ? `it belongs to the set ${set}` : keepReason;
+    const unset = !inFile.has(pattern) && onlyBacksOff(rule) ? "the code sets no limit" : undefined;
+    const reason = isOwned ? `it belongs to the set ${set}` : (keepReason ?? unset);
     return change.change === "changed" && reason ? { ...change, change: "kept", reason } : change;
   });
   const allowed = writes.filter((_, at) => changes[at]?.change !== "kept");
   return { document: putRules(document, allowed, nowMs).document, changes };
+}
+
+/** The library adds a back-off to each limit. That alone must not replace an operator's limits. */
+function onlyBacksOff({ concurrency, flow = {} }: Pick<RuleDeclaration, "concurrency" | "flow">) {
+  const fields = Object.entries(flow).filter(([, value]) => (value ?? undefined) !== undefined);
+  return concurrency === undefined && fields.map(([field]) => field).join() === "back_off_on";
 }
 
 function distinctPatternsOf(rules: readonly RuleDeclaration[]): ReadonlySet<string> {

@@ -24,11 +24,20 @@ export function declaredRulesOf(service: StoredService): readonly DeclaredRule[]
   return rules;
 }
 
+/** A declared rule without settings only names a level. Operators own that level's rule. */
+export function hasSettings({ concurrency, flow, disabled }: DeclaredRule): boolean {
+  return concurrency !== undefined || flow !== undefined || disabled === true;
+}
+
+function rulesToSetOf(service: StoredService): readonly DeclaredRule[] {
+  return declaredRulesOf(service).filter(hasSettings);
+}
+
 /** Returns each declared pattern once. If deployments disagree, the newest one wins. */
 export function mergeDeclaredRules(revisions: readonly ServiceRevision[]): readonly DeclaredRule[] {
   const rules = revisions
     .toSorted((left, right) => left.deployment.createdAtMs - right.deployment.createdAtMs)
-    .flatMap(({ service }) => declaredRulesOf(service));
+    .flatMap(({ service }) => rulesToSetOf(service));
   return [...new Map(rules.map((rule) => [rule.pattern, rule])).values()];
 }
 
@@ -51,7 +60,7 @@ export function findDeclaredRuleProblems(service: StoredService): readonly strin
 export function findDeclaredRuleConflict(services: Iterable<StoredService>): string | undefined {
   const first = new Map<string, { readonly service: string; readonly rule: DeclaredRule }>();
   for (const service of services) {
-    for (const rule of declaredRulesOf(service)) {
+    for (const rule of rulesToSetOf(service)) {
       const other = first.get(rule.pattern) ?? { service: service.name, rule };
       first.set(rule.pattern, other);
       const fields = [
@@ -81,7 +90,7 @@ export function describeDeclaredRules(
   service: StoredService,
   stored: ReadonlyMap<string, FlowRule> | undefined,
 ): readonly MetadataEffect[] {
-  return declaredRulesOf(service).flatMap((rule) => {
+  return rulesToSetOf(service).flatMap((rule) => {
     const subject = `Rule ${writtenPatternOf(rule)}`;
     const declared = describeRuleLimits(rule);
     const present = stored?.get(rule.pattern);

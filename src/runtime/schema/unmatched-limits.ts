@@ -23,7 +23,7 @@ import {
 import { writtenPatternOf } from "./rule-document.ts";
 import type { StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
-import { declaredRulesOf } from "./service-rules.ts";
+import { declaredRulesOf, hasSettings } from "./service-rules.ts";
 
 export interface UnmatchedLimit {
   /** The warning: what has no effect, what was probably meant, and what to do. */
@@ -105,6 +105,8 @@ export function findUnmatchedLimits(
     const { disabled = false, description = "" } = rule.stored ?? {};
     if (disabled || FOR_PERMITS.test(description) || declared.patterns.has(rule.pattern)) return [];
     const units = declared.unitsByRoot.get(rule.parts[0] ?? "");
+    // Code that declares no amount may still use any unit in its permits.
+    if (units?.size === 0) return [];
     if (units !== undefined) {
       const reach = reachOf(rule);
       return checkUnits(rule, { ...reach, units: [...new Set([...reach.units, ...units])] });
@@ -129,7 +131,7 @@ export function findUnmatchedLimits(
 
 type DeclaredPatterns = Map<string, { readonly name: string; readonly services: string[] }>;
 
-/** Lists the services that declare each pattern, and the declared units by first path component. */
+/** Lists the services that set each pattern, and the declared units by first path component. */
 function summarizeDeclaredRules(declaring: readonly StoredService[]) {
   const patterns: DeclaredPatterns = new Map();
   const unitsByRoot = new Map<string, ReadonlySet<string>>();
@@ -137,7 +139,7 @@ function summarizeDeclaredRules(declaring: readonly StoredService[]) {
     for (const rule of declaredRulesOf(service)) {
       const name = writtenPatternOf(rule);
       const entry = patterns.get(rule.pattern) ?? { name, services: [] };
-      entry.services.push(service.name);
+      if (hasSettings(rule)) entry.services.push(service.name);
       patterns.set(rule.pattern, entry);
       const [root = ""] = name.split("/");
       const { rates, budgets } = readFlowSettings(rule.flow ?? {});
@@ -152,7 +154,7 @@ function findMissingRules(declared: DeclaredPatterns, { all }: LimitRuleMatcher)
   if (declared.size === 0) return [];
   const present = new Set(all.flatMap(({ stored }) => stored?.pattern ?? []));
   return [...declared]
-    .filter(([pattern]) => !present.has(pattern))
+    .filter(([pattern, { services }]) => services.length > 0 && !present.has(pattern))
     .map(([, { name, services }]) => {
       const text =
         `The code declares the rule ${name}, but the rule is not set, so it limits nothing. ` +

@@ -87,6 +87,32 @@ describe("a step with a limit", () => {
 
     expect(refusal).toMatch(/429.*is spent until .*retry-after/s);
     expect(refusal).not.toMatch(/left|\b123\b/);
+    const metadata = { budget: '{"level":"shared","left":123}' };
+    const unscoped = new stet.LimitError(new restate.TerminalError("123 left", { metadata }));
+    expect([unscoped.message, unscoped.metadata]).toEqual([expect.not.stringContaining("123"), {}]);
+  });
+
+  test("keeps its cost and ends no attempt, however often its call is cancelled", async () => {
+    let [id, runs] = ["", 0];
+    const stall = async ({ signal }: stet.StepRun) => {
+      runs++;
+      await once(signal, "abort");
+      throw new Error("the client has aborted its request");
+    };
+    let attempts = 0;
+    const left = play("cancels", async (context) => {
+      id = context.request().id;
+      attempts++;
+      for (const name of ["first", "second"]) await context.step(name, stall, paid).catch(String);
+      return (await context.budget(model, "tokens"))?.left;
+    });
+
+    for (const count of [1, 2]) {
+      await expect.poll(() => runs, WAIT).toBe(count);
+      await cancel(id);
+    }
+
+    expect([await left, runs, attempts]).toEqual([200, 2, 1]);
   });
 
   test("gives its permit back after a failure, and after a used that throws", async () => {

@@ -174,7 +174,7 @@ def limit(
 ) -> object:
     """Declares a limit for the whole cluster. Services that are defined afterwards carry it.
 
-    A limit without settings declares nothing, and follows the rules that operators set.
+    A limit without settings follows the rules that operators set.
 
     Args:
         each: The rule for each tenant. Tenants that wait take fair turns, also if it is empty.
@@ -186,26 +186,37 @@ def limit(
         raise TypeError(f'"{name}" cannot name a limit: use 1 to 36 of a-z, A-Z, 0-9 and _.-')
     levels = [rule for rule in (Rule(**whole), each, each_key) if rule is not None]
     settings = [fields_of(rule) for rule in levels]
-    _unpublished.discard(name)
-    if any(settings):
-        _declared[name] = [
-            present(
-                pattern=name + "/*" * depth,
-                back_off_on=[PROVIDER_BUSY] if depth == 0 else None,
-                scoped=True if depth == 1 and each is not None else None,
-                **fields,
-            )
-            for depth, fields in enumerate(settings)
-        ]
-        _unpublished.add(name)
-    else:
-        _declared.pop(name, None)
+    rules = [
+        present(
+            pattern=name + "/*" * depth,
+            back_off_on=[PROVIDER_BUSY] if depth == 0 and any(settings) else None,
+            scoped=True if depth == 1 and each is not None else None,
+            **fields,
+        )
+        for depth, fields in enumerate(settings)
+    ]
+    _declare(name, rules)
     amounts = [it for rule in levels for it in (*list_of(rule.rate), *list_of(rule.budget))]
     named = dict.fromkeys([*units, *(amount.unit for amount in amounts)])
     all_units = tuple(unit for unit in named if unit not in (None, "calls"))
     if each_key is None:
         return Limit(name, all_units, has_tenants=each is not None)
     return KeyedLimit(name, all_units, len(levels) - 1)
+
+
+def _declare(name: str, rules: list[dict[str, object]]) -> None:
+    """A limit may be declared anew once services carry it. It never loses its settings."""
+    earlier = _declared.get(name)
+    # Only a limit with settings backs off.
+    has_settings = "back_off_on" in rules[0]
+    if earlier is not None and "back_off_on" in earlier[0]:
+        if not has_settings or rules == earlier:
+            return
+        if name in _unpublished:
+            raise TypeError(f"The limit {name} is declared twice. Declare it once, and import it")
+    _declared[name] = rules
+    if has_settings:
+        _unpublished.add(name)
 
 
 def publish_rules() -> str | None:

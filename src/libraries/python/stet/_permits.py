@@ -50,7 +50,7 @@ class LimitError(TerminalError):
         message, metadata = refusal.message, dict(refusal.metadata or {})
         budget = json.loads(metadata.get("budget", "null"))
         self.budget = read(BudgetStatus | None, budget)
-        if budget is not None and (*budget["level"].split("/"), None)[1] != tenant:
+        if budget is not None and (*budget["level"].split("/"), "")[1] != tenant:
             # The remainder of a shared budget would tell a tenant how much the others use.
             level, resets_at = budget["level"], budget["resets_at"]
             message = f'The budget of the limit "{level}" is spent until {resets_at}'

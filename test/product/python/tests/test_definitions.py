@@ -71,12 +71,21 @@ def test_a_limit_becomes_a_rule_for_each_of_its_levels() -> None:
     ]
 
 
-def test_keys_are_no_scopes_and_a_limit_without_settings_has_no_rules() -> None:
+def test_keys_are_no_scopes_and_a_limit_without_settings_sets_nothing() -> None:
     stet.limit("keys", each_key=stet.Rule(concurrency=1))
     stet.limit("theirs", units=["tokens"], each=stet.Rule())
 
     assert rules_of("keys")[-1] == {"pattern": "keys/*", "concurrency": 1}
-    assert rules_of("theirs") == []
+    assert rules_of("theirs") == [{"pattern": "theirs"}, {"pattern": "theirs/*", "scoped": True}]
+
+
+def test_a_second_declaration_does_not_take_the_settings_away() -> None:
+    stet.limit("twice", concurrency=1)
+    stet.limit("twice", units=["tokens"])
+
+    with pytest.raises(TypeError, match="declared twice"):
+        stet.limit("twice", concurrency=2)
+    assert rules_of("twice")[0]["concurrency"] == 1
 
 
 def test_each_option_of_an_object_and_of_its_handlers_becomes_its_metadata() -> None:

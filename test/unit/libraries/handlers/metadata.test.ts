@@ -61,7 +61,16 @@ test("keys that are no tenants are not marked as scopes, so no tenant may read t
 test("a limit without settings leaves its rules to operators", () => {
   stet.limit("theirs", { units: ["tokens"], each: {} });
 
-  expect(rulesOf("theirs")).toEqual([]);
+  expect(rulesOf("theirs")).toEqual([{ pattern: "theirs" }, { pattern: "theirs/*", scoped: true }]);
+});
+
+test("a second declaration does not take a limit's settings away", () => {
+  stet.limit("twice", { concurrency: 1 });
+  stet.limit("twice", { concurrency: 1 });
+  stet.limit("twice", { units: ["tokens"] });
+
+  expect(() => stet.limit("twice", { concurrency: 2 })).toThrow("declared twice");
+  expect(rulesOf("twice")).toMatchObject([{ concurrency: 1 }]);
 });
 
 test("each option of an object and of its handlers becomes its metadata", async () => {

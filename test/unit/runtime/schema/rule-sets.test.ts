@@ -1,7 +1,9 @@
 // How the rules of code, files and operators combine.
 import { expect, test } from "vitest";
+import type { ServiceRevision } from "#runtime/schema/latest-services";
 import { EMPTY_RULE_DOCUMENT, type RuleDocument } from "#runtime/schema/rule-document";
 import { applyDeploymentRules, applyRuleSet } from "#runtime/schema/rule-sets";
+import { mergeDeclaredRules } from "#runtime/schema/service-rules";
 
 type Limits = Readonly<Record<string, number>>;
 
@@ -28,6 +30,20 @@ test("a registration lets the file win over the code, and deletes nothing", () =
   const { document } = register(earlier, { a: 2, b: 2 }, { b: 3 });
 
   expect(limitsOf(document)).toEqual({ a: 2, b: 3, other: 9 });
+});
+
+test("code that sets no limit on a level leaves an operator's rule alone", () => {
+  const text = '[{"pattern":"a","back_off_on":["BUSY"]},{"pattern":"other"},{"pattern":"a/*"}]';
+  const service = { metadata: { "stet.rules": text } };
+  const ofCode = mergeDeclaredRules([{ service, deployment: {} } as unknown as ServiceRevision]);
+  const given = { ofCode, ofFile: [], keepReason: undefined };
+  const inDev = { name: "own", rules: [], ofCode, isReplacing: true };
+
+  expect(applyDeploymentRules(earlier, given, 0).document).toEqual(earlier);
+  expect(applyRuleSet(earlier, inDev, 0).document.rules).toEqual(earlier.rules);
+  expect(applyDeploymentRules(EMPTY_RULE_DOCUMENT, given, 0).document.rules).toMatchObject([
+    { pattern: "a", flow: { back_off_on: ["BUSY"] } },
+  ]);
 });
 
 test("only a file changes the rule of a set", () => {

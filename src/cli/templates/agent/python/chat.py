@@ -158,7 +158,12 @@ async def end_turn(
     if turn is None:
         return
     history = await ctx.get(HISTORY) or []
-    events = await events_of(ctx).messages(turn.offset)
+    try:
+        events = await events_of(ctx).messages(turn.offset)
+    except TerminalError as error:
+        if error.status_code not in (404, 410):
+            raise
+        events = []  # Somebody has deleted the stream.
     content = "".join(event.text for event in events if isinstance(event, Text))
     # Nothing is awaited until the end is appended, so a late stop cannot end the turn twice.
     if content:

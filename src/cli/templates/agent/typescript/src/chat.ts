@@ -156,12 +156,17 @@ async function endTurn(context: stet.ObjectContext<State>, ending: Ending): Prom
   const turn = await context.get("turn");
   if (turn === null) return;
   const history = (await context.get("history")) ?? [];
-  const events = await eventsOf(context).messages(turn.offset);
+  const events = await eventsOf(context).messages(turn.offset).catch(noneIfDeleted);
   const content = events.map((event) => (event.type === "text" ? event.text : "")).join("");
   // Nothing is awaited until the end is appended, so a late stop cannot end the turn twice.
   if (content !== "") context.set("history", [...history, { role: "assistant", content }]);
   context.clear("turn");
   await eventsOf(context).append({ type: "end", id: turn.id, ...ending });
+}
+
+function noneIfDeleted(error: unknown): ChatEvent[] {
+  if (error instanceof TerminalError && [404, 410].includes(error.code)) return [];
+  throw error;
 }
 
 async function remember(context: stet.ObjectContext<State>, message: Message): Promise<Message[]> {

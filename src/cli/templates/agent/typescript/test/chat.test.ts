@@ -69,6 +69,17 @@ async function killAnswer(tenant: string): Promise<void> {
   await fetch(`${server.admin}/invocations/${invocation}/kill`, { method: "PATCH" });
 }
 
+test("a conversation goes on after its stream was deleted during an answer", async () => {
+  const { call, until } = open("deleted");
+  await call.ask("Tell me a story");
+  await until("text");
+  await fetch(`${server.ingress}/stet.streams/@deleted/chat/first`, { method: "DELETE" });
+
+  await call.ask("Hello");
+
+  assert.match((await until("end", 2)).text, /^I am a mock/);
+});
+
 test("an approval does not hold up the next question", async () => {
   const { call, until } = open("refunds");
   await call.ask("Refund order 7");
