@@ -11,17 +11,20 @@ import { limitedStep, plainStep, type StepOptions, type StepRun } from "./steps.
 import { openStream, type Stream } from "./streams.ts";
 
 /**
- * Steps, approvals and callbacks begin when they are awaited. `Promise.all` runs several of them in
- * parallel, but must not combine them with promises of the SDK.
+ * Steps, approvals and callbacks begin when they are awaited. `Promise.all` may combine what these
+ * methods return, but not with promises of the SDK.
  */
 export interface Features<Tenant = string> {
   /** The scope of this call. */
   readonly tenant: Tenant;
-  /** Like `run`, but the step may have a limit, and backs off if its provider answers 429. */
+  /**
+   * Like `run`, but the step may have a limit, and backs off if its provider answers 429. Its
+   * result is recorded as JSON, unless it has a `serde`.
+   */
   step<T, Unit extends string = never>(
     name: string,
     action: (run: StepRun) => T | Promise<T>,
-    options?: StepOptions<T, Unit>,
+    options?: StepOptions<T, Unit> & { readonly serde?: restate.Serde<T> },
   ): Promise<T>;
   /** Returns the stream of this name. A confined handler reaches only those of its tenant. */
   stream<Message = string>(name: string): Stream<Message>;
@@ -35,12 +38,12 @@ export interface Features<Tenant = string> {
   list<Definition extends { readonly name: string }>(
     definition: Definition,
     options?: ListOptions<ValuesOf<Definition>>,
-  ): restate.RestatePromise<ListPage<ValuesOf<Definition>>>;
+  ): Promise<ListPage<ValuesOf<Definition>>>;
   /** Returns the limit's budget in a unit, or undefined if it has none. Of several, the lowest. */
   budget<Unit extends string>(
     limit: SelectedLimit<Unit>,
     unit: NoInfer<Unit> | "calls",
-  ): restate.RestatePromise<Budget | undefined>;
+  ): Promise<Budget | undefined>;
 }
 
 type State = restate.TypedState;
@@ -97,19 +100,19 @@ function createFeatures(
 ): Features<string | undefined> {
   return {
     tenant: context.request().scope,
-    step: (name, action, options) =>
-      scheduler.schedule(
-        limitedStep(context, { ...(options as object) }, (retries) =>
-          plainStep(context, name, action, retries),
-        ),
-      ),
+    step(name, action, given) {
+      const { serde, ...options }: { serde?: unknown } = given ?? {};
+      const create = (retries: object) =>
+        plainStep(context, name, action, { ...retries, serde } as object);
+      return scheduler.schedule(limitedStep(context, options, create));
+    },
     stream: (name) => openStream(context, scheduler, name),
     approval: (options) => scheduler.schedule(approval(context, scheduler, options)),
     callback: (options) => scheduler.schedule(callback(context, options)),
     list({ name }, { allScopes, ...query } = {}) {
       const call = listCall(name, { ...(query as ListQuery), all_scopes: allScopes });
-      return context.genericCall<object, never>(call);
+      return scheduler.track(context.genericCall<object, never>(call));
     },
-    budget: (limit, unit) => readBudget(context, limit, unit),
+    budget: (limit, unit) => scheduler.track(readBudget(context, limit, unit)),
   };
 }

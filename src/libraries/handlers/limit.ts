@@ -74,7 +74,7 @@ type Exact<Given, Known, Unit> = {
       ? Exact<Given[Name], Unit | "calls", never>
       : Name extends Known
         ? unknown
-        : never;
+        : { "no such option or unit": Name };
 };
 
 export interface Limit<
@@ -217,7 +217,11 @@ function fieldsOf(rule: Rule, owner: string): object {
     drop,
     max_wait: printDuration(maxWait, "maxWait"),
   };
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined));
+  const given = Object.entries(fields).filter(([, value]) => value !== undefined);
+  // JSON would turn these into null, which sets no limit.
+  const [unset] = given.find(([, it]) => typeof it === "number" && !Number.isFinite(it)) ?? [];
+  if (unset !== undefined) throw new TypeError(`${owner} has no number for ${unset}`);
+  return Object.fromEntries(given);
 }
 
 function printAmounts(amounts: object, period: string): string[] {

@@ -7,9 +7,14 @@ import type { AboutField, Amount, Field } from "./paths.ts";
 /** From 1 (urgent) to 5. Without one, a call has the priority of its caller, or 3. */
 export type Priority = 1 | 2 | 3 | 4 | 5;
 
+/** No option has this type, so the compiler's message says what is missing. */
+interface Needs<Text extends string> {
+  readonly "this option needs": Text;
+}
+
 /** Makes `cost` necessary if the limit has units, and impossible otherwise. */
 export type CostIsFor<Unit> = [Unit] extends [never]
-  ? { readonly cost?: never; readonly used?: never }
+  ? { readonly cost?: Needs<"a limit with units">; readonly used?: never }
   : { readonly cost: unknown };
 
 interface FlowOptions<Input, Output, Unit extends string> {
@@ -54,7 +59,7 @@ export type CallOptions<Input, Output, Unit extends string> = FlowOptions<Input,
       ? unknown
       : [Input] extends [readonly unknown[]]
         ? unknown
-        : Without<"batch">
+        : { readonly batch?: Needs<"an input that is a list"> }
   > &
   (Without<"limit"> | Without<"concurrency" | "rate">) &
   (OnlyOne<Grouping> | Without<Grouping | "group">);

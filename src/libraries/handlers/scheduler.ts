@@ -1,7 +1,7 @@
 /** Runs a handler's operations side by side, in an order that each replay repeats. */
 import { setImmediate } from "node:timers/promises";
 import { RestatePromise } from "@restatedev/restate-sdk/fetch";
-import type { Operation } from "#libraries/client/operation";
+import { type Operation, wait } from "#libraries/client/operation";
 
 /** An operation that has begun. */
 interface Task {
@@ -33,6 +33,11 @@ export class Scheduler {
       finally: (onEnd) => start().finally(onEnd),
       [Symbol.toStringTag]: "Promise",
     };
+  }
+
+  /** Lets the handler await a call that it has made beside operations, or not at all. */
+  track<T>(call: RestatePromise<T>): Promise<T> {
+    return this.schedule(wait(call));
   }
 
   /** @throws TypeError if the handler uses its context while operations are running */

@@ -1,5 +1,12 @@
 /** Steps that may have a limit, and that back off when their provider is busy. */
-import type { Context, RunOptions } from "@restatedev/restate-sdk/fetch";
+import {
+  type Context,
+  type RunOptions,
+  type Serde,
+  serde as serdes,
+  TerminalError,
+} from "@restatedev/restate-sdk/fetch";
+import { errorMessage } from "#base/error-message";
 import { type Operation, wait } from "#libraries/client/operation";
 import type { StepRetries } from "#libraries/client/stream-types";
 import { stepSignal } from "#libraries/client/streamed-step";
@@ -34,18 +41,34 @@ export function* plainStep<T>(
   context: Context,
   name: string,
   action: (run: StepRun) => T | Promise<T>,
-  retries: RunOptions<T>,
+  { serde = serdes.json as Serde<T>, ...retries }: RunOptions<T>,
 ): Operation<T> {
   const { signal, abort } = stepSignal(context);
   // After a cancellation, a client's own abort error would fail the whole attempt.
   const run = () =>
-    backingOff(action)({ signal }).catch((error: unknown) => {
-      throw signal.aborted ? signal.reason : error;
-    });
+    backingOff(action)({ signal }).then(
+      (result) => serializeResult(name, result, serde),
+      (error: unknown) => Promise.reject(signal.aborted ? signal.reason : error),
+    );
   try {
-    return yield* wait(context.run(name, run, retries));
+    const options = { ...retries, serde: serdes.binary };
+    return serde.deserialize(yield* wait(context.run<Uint8Array>(name, run, options)));
   } catch (error) {
     abort(error);
     throw error;
+  }
+}
+
+/**
+ * The SDK would retry a result that it cannot record without any bound, and pay for each run.
+ *
+ * @throws TerminalError if the serde cannot write the result
+ */
+export function serializeResult<T>(name: string, result: T, serde: Pick<Serde<T>, "serialize">) {
+  try {
+    return serde.serialize(result);
+  } catch (error) {
+    const problem = `The result of the step "${name}" cannot be recorded: ${errorMessage(error)}`;
+    throw new TerminalError(problem);
   }
 }

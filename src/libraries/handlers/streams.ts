@@ -1,5 +1,6 @@
 /** A handler's access to a stream. */
 import type { Context, Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
+import { JSON_SERDE } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import type {
   Draft,
@@ -11,7 +12,7 @@ import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { printDuration, refuseUnknown } from "./checks.ts";
 import { backingOff } from "./provider-errors.ts";
 import type { Scheduler } from "./scheduler.ts";
-import { limitedStep, type StepOptions } from "./steps.ts";
+import { limitedStep, type StepOptions, serializeResult } from "./steps.ts";
 
 type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
 
@@ -51,24 +52,27 @@ export interface Stream<Message> {
    */
   run<T, Unit extends string = never>(
     name: string,
-    action: (draft: Draft<Message>) => Promise<T>,
+    action: (draft: Draft<Message>) => T | Promise<T>,
     options?: StepOptions<T, Unit> & DraftOptions,
   ): Promise<T>;
   /** Appends messages exactly once. Each call is a journal entry, so use `run` for tokens. */
-  append(...messages: [Message, ...Message[]]): RestatePromise<StreamEnd>;
+  append(...messages: [Message, ...Message[]]): Promise<StreamEnd>;
   /** Creates the stream, or changes its settings. */
-  create(settings?: StreamSettings): RestatePromise<StreamEnd>;
+  create(settings?: StreamSettings): Promise<StreamEnd>;
   /** Returns an address from which a page can follow the stream, and creates the stream. */
-  share(options?: ShareOptions): RestatePromise<SharedStream<Message>>;
+  share(options?: ShareOptions): Promise<SharedStream<Message>>;
   /**
    * Returns all messages so far, or those after an offset, without those of failed runs. They
    * become part of the journal.
    */
   messages(offset?: string): Promise<Message[]>;
-  /** Returns a page of the messages after an offset, or from the start. Waits if there are none. */
+  /**
+   * Returns a page of the messages after an offset, or from the start, and waits if there are none.
+   * This is a promise of the SDK, so that it can have a timeout.
+   */
   read(offset?: string): RestatePromise<StreamPage<Message>>;
-  close(): RestatePromise<StreamEnd>;
-  delete(): RestatePromise<void>;
+  close(): Promise<StreamEnd>;
+  delete(): Promise<void>;
 }
 
 export function openStream<Message>(
@@ -80,19 +84,26 @@ export function openStream<Message>(
     scheduler.requireIdle(`stream.${method}`);
     return context.genericCall<object, T>(streamCall(stream, method, parameter));
   };
+  const tracked = <T>(method: string, parameter?: object) =>
+    scheduler.track(call<T>(method, parameter));
   return {
     run(name, action, given) {
       const { keep, reset, ...options }: DraftOptions = given ?? {};
-      const step = { context, stream, name, action: backingOff(action) };
+      const write = async (draft: Draft<Message>) => {
+        const result = await backingOff(action)(draft);
+        serializeResult(name, result, JSON_SERDE);
+        return result;
+      };
+      const step = { context, stream, name, action: write };
       const draft = { ...(keep && { keep }), ...(reset && { reset }) };
       return scheduler.schedule(
         limitedStep(context, options, (retries) => streamedStep(step, { ...retries, ...draft })),
       );
     },
-    append: (...messages) => call("append", messages),
+    append: (...messages) => tracked("append", messages),
     create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {
       refuseUnknown(others, "stream.create");
-      return call("create", {
+      return tracked("create", {
         close_with_caller: closeWithHandler,
         ttl: printDuration(ttl, "ttl"),
         expires_at: expiresAt,
@@ -103,15 +114,16 @@ export function openStream<Message>(
       refuseUnknown(others, "stream.share");
       const parameter = { access, expires_in: printDuration(expiresIn, "expiresIn") };
       type Answer = Omit<SharedStream, "expiresAt"> & { readonly expires_at: string };
-      return call<Answer>("share", parameter).map((answer, failure) => {
+      const shared = call<Answer>("share", parameter).map((answer, failure) => {
         if (answer === undefined) throw failure;
         return { url: answer.url, path: answer.path, expiresAt: answer.expires_at };
       });
+      return scheduler.track(shared);
     },
     messages: (offset) => scheduler.schedule(readAll<Message>(context, stream, offset)),
     read: (offset) => call("read", { offset }),
-    close: () => call("close"),
-    delete: () => call("delete"),
+    close: () => tracked("close"),
+    delete: () => tracked("delete"),
   };
 }
 

@@ -118,7 +118,7 @@ export function applyDeploymentRules(
 }
 
 /** The library adds a back-off to each limit. That alone must not replace an operator's limits. */
-function onlyBacksOff({ concurrency, flow = {} }: Pick<RuleDeclaration, "concurrency" | "flow">) {
+function onlyBacksOff({ concurrency, flow = {} }: RuleDeclaration | FlowRule): boolean {
   const fields = Object.entries(flow).filter(([, value]) => (value ?? undefined) !== undefined);
   return concurrency === undefined && fields.map(([field]) => field).join() === "back_off_on";
 }

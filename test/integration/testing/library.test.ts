@@ -128,6 +128,24 @@ describe("a step with a limit", () => {
     expect(left).toBe(600);
   });
 
+  test("runs once if its result cannot be recorded, and takes a serde for such results", async () => {
+    let runs = 0;
+    const count = () => BigInt(++runs);
+    const serde = {
+      serialize: (value: bigint) => Buffer.from(`${value}`),
+      deserialize: (bytes: Uint8Array) => BigInt(Buffer.from(bytes).toString()),
+    };
+
+    const results = await play("no-json", async (context) => [
+      await context.step("plain", count, { limit: single }).catch(String),
+      await context.stream("a").run("streamed", count).catch(String),
+      `${(await context.step("own", count, { serde })) + 1n}`,
+    ]);
+
+    const refused = expect.stringContaining("cannot be recorded");
+    expect(results).toEqual([refused, refused, "4"]);
+  });
+
   test("counts a key with a slash as one key", async () => {
     const level = await play("slash", async (context) => {
       const own = users.of(context.tenant, "../beta/ada");
@@ -194,6 +212,23 @@ describe("steps in parallel", () => {
     );
 
     expect(results).toEqual([1, 2]);
+  });
+
+  test("may append and ask for budgets between them, in one attempt", async () => {
+    let attempts = 0;
+
+    const left = await play("helpers", (context) => {
+      attempts++;
+      const help = async (name: string) => {
+        await context.stream(name).create();
+        await context.step(name, () => 1, paid);
+        await context.stream(name).append("done");
+        return (await context.budget(model, "tokens"))?.left;
+      };
+      return Promise.all([help("one"), help("other")]);
+    });
+
+    expect([left, attempts]).toEqual([[200, 200], 1]);
   });
 
   test("give the same result and messages after a crash at any entry", async () => {
