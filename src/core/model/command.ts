@@ -214,6 +214,8 @@ export type PermitRequest =
       readonly cost: CostAmounts;
       readonly priority: number | undefined;
       readonly maxWaitMs?: number | undefined;
+      /** Other calls may use the permit's slots while its invocation backs off. */
+      readonly freesOnBackOff?: boolean | undefined;
     }
   | { readonly kind: "release"; readonly permit: string; readonly used: CostAmounts }
   /**

@@ -1,6 +1,7 @@
 /** Stored form of decoded journal commands. Field numbers are never reused. */
 
 import {
+  bool,
   bytes,
   type Codec,
   field,
@@ -46,6 +47,7 @@ const permitRequestCodec = union<PermitRequest>({
     cost: repeated(2, costAmountCodec),
     priority: optional(3, uint),
     maxWaitMs: optional(4, uint),
+    freesOnBackOff: optional(5, bool),
   }),
   release: variant(2, { permit: field(1, string), used: repeated(2, costAmountCodec) }),
   invalid: variant(3, { problem: field(1, string) }),

@@ -187,6 +187,7 @@ export const permitCodec = message<Permit>({
   dueMs: optional(7, uint),
   maxWaitMs: optional(8, uint),
   calleeId: optional(9, invocationIdCodec),
+  freesOnBackOff: optional(10, bool),
 });
 
 const senderCodec = message<WaitingSend>({

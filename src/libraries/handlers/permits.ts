@@ -58,6 +58,7 @@ export function* withPermit<T>(
     cost: Object.fromEntries(Object.entries(cost ?? {}).map(([unit, n]) => [unit, Math.ceil(n)])),
     priority,
     max_wait: printDuration(maxWait, "maxWait"),
+    free_on_backoff: true,
   };
   let permit: unknown;
   try {

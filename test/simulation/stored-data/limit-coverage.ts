@@ -69,6 +69,7 @@ const NAMES = {
     dueMs: true,
     calleeId: true,
     maxWaitMs: true,
+    freesOnBackOff: true,
   } satisfies Every<Sparse<Permit>>,
   // Only format 5 stores `wanted`.
   claims: {
@@ -85,7 +86,7 @@ const NAMES = {
   } satisfies Every<Exclude<Sparse<Claims>, "wanted">>,
   block: { unit: true, untilMs: true, tag: true, needs: true } satisfies Every<Sparse<LevelBlock>>,
   receipt: { isBehind: true, lacks: true } satisfies Every<Sparse<TicketMessageOf<"queue-ticket">>>,
-  acquire: { cost: true, priority: true, maxWaitMs: true } satisfies Every<
+  acquire: { cost: true, priority: true, maxWaitMs: true, freesOnBackOff: true } satisfies Every<
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
   >,
   refusal: { budget: true } satisfies Every<Sparse<TicketMessageOf<"refuse-ticket">>>,

@@ -32,7 +32,9 @@ const OTHER_HOME = 43;
 const LEASE_MS = 2_550;
 
 const RULES = [
-  ...["one", "busy", "full", "held", "spare"].map((path) => limitRule(path, { concurrency: 1 })),
+  ...["one", "busy", "full", "held", "spare", "step"].map((path) =>
+    limitRule(path, { concurrency: 1 }),
+  ),
   ...["two", "pair"].map((path) => limitRule(path, { concurrency: 2 })),
   ...["tokens", "debt"].map((path) => limitRule(path, { budgets: daily(1_000) })),
   limitRule("elsewhere", { concurrency: 1, maxWaiting: 10 }),
@@ -49,6 +51,7 @@ export async function waits(partition: TestPartition): Promise<void> {
   await leaseAndPlaceholder(calls);
   await deferredCall(calls);
   await interruptedAttempt(calls);
+  await backingOffPermit(calls);
   await resumedCall(calls);
   await receipts(partition);
   await refusedByBudget(calls);
@@ -142,6 +145,14 @@ async function interruptedAttempt(calls: LoopedPartition): Promise<void> {
   }
   await calls.attempt("retrying", STARTED, failed(), ASK);
   await calls.attempt("interrupted", ASK);
+}
+
+/** A call backs off, and its permit has freed its slot for that time. */
+async function backingOffPermit(calls: LoopedPartition): Promise<void> {
+  const request = { kind: "acquire", limit: "step", cost: [], priority: undefined } as const;
+  await calls.invoke("backing-off", {});
+  await calls.attempt("backing-off", PIN, permitCall({ ...request, freesOnBackOff: true }, 1));
+  await calls.attempt("backing-off", STARTED, failed({ freesSlots: true }));
 }
 
 /** A call sleeps with a permit that it has just got. Another waits for its slot again. */

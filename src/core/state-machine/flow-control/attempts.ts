@@ -33,10 +33,11 @@ export function applyFailureToLimits(
   turn: Turn,
   running: Running,
   note: AttemptFailureReport,
+  { freesPermits = note.freesSlots } = {},
 ): void {
   ensureClaims(turn, running);
   if (note.freesSlots) releaseDirectSlots(turn, running.id, running.status.metadata);
-  returnTicketsOnFailure(turn, running.id, note);
+  returnTicketsOnFailure(turn, running.id, note, freesPermits);
 }
 
 /**
@@ -63,10 +64,9 @@ export function applyRetryLimitRequest(turn: Turn, running: Running, askNumber: 
   const needsUnits = tickets.some(({ ticket }) =>
     limitLevelsWithRules(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );
-  applyFailureToLimits(turn, running, {
-    freesSlots: needsUnits || holdsSlots,
-    neverStarted: false,
-  });
+  const note = { freesSlots: needsUnits || holdsSlots, neverStarted: false };
+  // Permits stay here: if the retry has to wait for units, its lease frees them.
+  applyFailureToLimits(turn, running, note, { freesPermits: false });
   if (!collectTickets(turn, { id, metadata, isFirst: false })) return;
   const grant = allowAttempt(turn, { id, metadata });
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });

@@ -80,6 +80,7 @@ export function applyPermitCall(
     const shorter = maxWaitMs !== undefined && maxWaitMs < FIRST_RESPONSE_MS && { maxWaitMs };
     const late = askedMs !== undefined &&
       hasCancelSignal(turn.state, id) && { calleeId: invocationId };
+    const freesOnBackOff = hasWaitsFeature(turn.state) && request.freesOnBackOff;
     const name = `${id}.${completionId}`;
     const permit = {
       name,
@@ -91,6 +92,7 @@ export function applyPermitCall(
       dueMs,
       ...shorter,
       ...late,
+      ...(freesOnBackOff && { freesOnBackOff }),
     };
     changeClaims(turn, id, { permits: [...permits, permit] });
     requestPermit(turn, id, permit);

@@ -138,18 +138,26 @@ export function returnTicketsOnSuspension(turn: Turn, id: InvocationId): void {
 /**
  * Reports a failed attempt, after which the next attempt counts as a new start. The reserved units
  * count as spent, unless the attempt never reached its handler or failed with a back-off error.
+ *
+ * @param freesPermits the call begins a long back-off, for which its permits with
+ *   `freesOnBackOff` give up their slots. The retry reacquires them, as after a pause.
  */
 export function returnTicketsOnFailure(
   turn: Turn,
   id: InvocationId,
   note: AttemptFailureReport,
+  freesPermits: boolean,
 ): void {
-  const { owesStart, awaited } = claimsOf(turn.state, id);
+  const { owesStart, awaited, permits } = claimsOf(turn.state, id);
+  const freed = new Set<string | undefined>(
+    permits.filter((each) => freesPermits && each.freesOnBackOff).map(({ name }) => name),
+  );
   const { word, delayMs, freesSlots, neverStarted } = note;
   if (neverStarted && hasWaitsFeature(turn.state)) refundAssumedStarts(turn, id);
   giveBack(turn, id, {
     selects: (held) => isGranted(held) && held.purpose !== "kept",
-    ends: (held) => held.purpose === "charge" || (held.purpose === "run" && freesSlots),
+    ends: ({ purpose, permit }) =>
+      purpose === "charge" || (purpose === "run" && freesSlots) || freed.has(permit),
     hasStarted: !neverStarted && !owesStart && awaited === undefined,
     outcome: word === undefined ? FAILED : { kind: "rejected", word, delayMs },
     settles: { selects: all, used: word === undefined ? [] : "nothing" },

@@ -252,6 +252,8 @@ export interface Permit {
    * that the coordinator's first response can arrive.
    */
   readonly maxWaitMs?: number | undefined;
+  /** Other calls may use the permit's slots while its invocation backs off. Needs format 6. */
+  readonly freesOnBackOff?: boolean | undefined;
 }
 
 /** A client's send that waits for a limit to accept or refuse its invocation. */

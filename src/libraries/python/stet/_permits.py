@@ -88,6 +88,7 @@ def with_permit(
         cost={unit: math.ceil(amount) for unit, amount in cost.items()},
         priority=options.get("priority"),
         max_wait=print_duration(options.get("max_wait"), "max_wait"),
+        free_on_backoff=True,
     )
     try:
         permit = yield from call(context, LIMITS, "acquire", parameter)

@@ -181,11 +181,15 @@ export class CallResolver {
       const sender = { service: caller.target.service, handler: caller.target.handler };
       schema().onUnreadable?.({ ...sender, metadata: service, detail: unheard });
     }
-    if (request.kind === "acquire" && request.maxWaitMs && schema().allowsWaits?.() === false) {
+    if (request.kind !== "acquire" || schema().allowsWaits?.() !== false) {
+      return this.#permit(command, request);
+    }
+    if (request.maxWaitMs) {
       const reason = `${LIMITS_SERVICE} takes max_wait after "stet cluster finish-upgrade"`;
       return refused(precondition("RT0018", reason));
     }
-    return this.#permit(command, request);
+    // Format 5 cannot store this option. Its permits keep their slots, which exceeds no limit.
+    return this.#permit(command, { ...request, freesOnBackOff: undefined });
   }
 
   #permit(command: CallCommand, request: PermitRequest): ResolvedCommand {

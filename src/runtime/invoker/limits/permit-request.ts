@@ -68,7 +68,8 @@ function findCallProblem(request: CallRequest, mode: PermitCallKind): string | u
 }
 
 function readAcquire(members: Members | undefined): PermitRequest | string {
-  const { limit, cost, priority, max_wait: maxWait, ...others } = members ?? {};
+  const { limit, cost, priority, max_wait: maxWait, ...rest } = members ?? {};
+  const { free_on_backoff: frees, ...others } = rest;
   if (typeof limit !== "string" || Object.keys(others).length > 0) {
     return `send JSON like ${ACQUIRE_EXAMPLE}, where only "limit" is required`;
   }
@@ -81,7 +82,15 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   if (requested?.ok === false) return `"priority" is wrong: ${requested.problem}`;
   const maxWaitMs = readMaxWait(maxWait);
   if (typeof maxWaitMs === "string") return maxWaitMs;
-  return { kind: "acquire", limit: named.path, cost: units, priority: requested?.value, maxWaitMs };
+  if (typeof (frees ?? false) !== "boolean") return '"free_on_backoff" must be true or false';
+  const options = { maxWaitMs, freesOnBackOff: frees === true || undefined };
+  return {
+    kind: "acquire",
+    limit: named.path,
+    cost: units,
+    priority: requested?.value,
+    ...options,
+  };
 }
 
 /** Parses a call of `budgets`. Returns the path of its limit, or a problem that quotes nothing. */

@@ -7,6 +7,7 @@ import {
   PRIORITIES,
 } from "#core/model/index";
 import type { Permit } from "#core/state-machine/flow-control/tickets";
+import { hasWaitsFeature } from "#core/state-machine/flow-control/wait-rule";
 import type { PartitionState } from "#core/state-machine/index";
 import { selectJournalPrefix } from "#core/state-machine/journal-prefix";
 import { readPermitRequest } from "#runtime/invoker/index";
@@ -40,7 +41,8 @@ export function findOpenPermits(
     if (name === undefined) continue;
     const priority = request.priority ?? status.metadata.flow?.priority ?? PRIORITIES.usual;
     const { limit: path, cost } = request;
-    open.set(name, { name, path, cost, priority, completionId: undefined });
+    const freesOnBackOff = hasWaitsFeature(state) ? request.freesOnBackOff : undefined;
+    open.set(name, { name, path, cost, priority, completionId: undefined, freesOnBackOff });
   }
   return [...open.values()];
 }

@@ -184,7 +184,7 @@ def test_operations_write_the_entries_of_the_typescript_library(stet_server: Ser
 
     assert journal_of(stet_server, call.id) == [
         "Input",
-        "acquire ['limit', 'cost']",
+        "acquire ['limit', 'cost', 'free_on_backoff']",
         "open []",
         "Run write",
         "commit ['draft', 'messages']",

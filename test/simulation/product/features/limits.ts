@@ -173,6 +173,8 @@ async function useWithPermits(run: Run, call: Call, attempt: SimAttempt): Promis
       const cost = { credits: RESERVED_CREDITS, tokens: job.tokens, words: job.words };
       const wanted = {
         ...{ limit: pathOf(job, limit), ...(limit === MODEL && { cost }) },
+        // Half of the calls take their permits as the library does.
+        free_on_backoff: job.name.charCodeAt(job.name.length - 1) % 2 === 0,
         ...(mayGiveUp && { max_wait: `${MAX_WAIT_MS}ms` }),
       };
       const asked = await attempt.call({ service: LIMITS, handler: "acquire" }, wanted);

@@ -79,7 +79,13 @@ const journalCommand = union<JournalCommand>({
   "get-invocation-output": { targetId: invocationId, completionId: uint },
   permit: {
     request: union<PermitRequest>({
-      acquire: { limit: text, cost: units, priority: optional(uint), maxWaitMs: optional(uint) },
+      acquire: {
+        limit: text,
+        cost: units,
+        priority: optional(uint),
+        maxWaitMs: optional(uint),
+        freesOnBackOff: optional(fc.boolean()),
+      },
       release: { permit: text, used: units },
       invalid: { problem: text },
     }),

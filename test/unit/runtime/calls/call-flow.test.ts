@@ -239,6 +239,7 @@ describe("a call for a permit", () => {
     ["acquire", { limit: "a", priority: "secret" }, "from 1 (urgent) to 5"],
     ["acquire", { limit: "a", max_wait: "secret" }, "from 1ms to 365d"],
     ["acquire", { limit: "a", max_wait: 30 }, 'like "30s"'],
+    ["acquire", { limit: "a", free_on_backoff: "secret" }, "true or false"],
     ["acquire", { limit: "a" }, "a send gets no answer", 0],
     ["release", { used: {} }, "with the permit"],
     ["release", { permit: "secret" }, "with a delay", Number.MAX_SAFE_INTEGER],
@@ -360,6 +361,16 @@ test("acquire takes max_wait once the upgrade is finished", async () => {
 
   expect(before.permit("acquire", request)).toMatchObject({ documentedCode: "RT0018" });
   expect(after.permit("acquire", request)).toMatchObject({ request: { maxWaitMs: 90_000 } });
+});
+
+test("acquire ignores free_on_backoff until the upgrade is finished", async () => {
+  const [before, after] = [await start(5), await start(6)];
+  const request = { limit: "a", free_on_backoff: true };
+
+  expect([before, after].map(({ permit }) => permit("acquire", request))).toMatchObject([
+    { request: { kind: "acquire", freesOnBackOff: undefined } },
+    { request: { kind: "acquire", freesOnBackOff: true } },
+  ]);
 });
 
 test("in format 5, the call of a schedule says that it asks its scope first", async () => {

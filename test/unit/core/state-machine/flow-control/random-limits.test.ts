@@ -54,9 +54,9 @@ async function eventsOf(
     word: detail % 3 === 0 ? "429" : undefined,
   };
   const permit = claims?.permits[0]?.name ?? "none";
-  const maxWaitMs = detail % 4 === 0 ? 5_000 : undefined;
+  const options = { maxWaitMs: detail % 4 === 0 ? 5_000 : undefined, freesOnBackOff: detail < 500 };
   const acquire = permitCall(
-    { kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined, maxWaitMs },
+    { kind: "acquire", limit: pick(PATHS, detail), cost, priority: undefined, ...options },
     number,
   );
   return pick<AttemptEvent[]>(

@@ -1,7 +1,8 @@
 // Method: records are applied directly. A paused or failed call takes its permits again.
 import { expect, test } from "vitest";
 import { ASK, acquire, failed, STARTED } from "#fixtures/limit-events";
-import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
+import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
+import { effectsOf } from "#fixtures/partition";
 import { END, local, output, suspend } from "#fixtures/partition-commands";
 
 const slots = (world: LimitPartitions, path: string) =>
@@ -98,4 +99,44 @@ test("a permit that an attempt may have used counts, though the next attempt nev
   for (const name of ["b", "c"]) await world.call(name, { limit: "m", cost: [] });
   await world.pass(9_000);
   expect(await world.calls.status(local("c"))).toBe("inboxed");
+});
+
+/** Two calls take the only slots of `m` with permits, and a third call waits for one. */
+async function openWithHolders(freesOnBackOff: true | undefined, isFormat5 = false) {
+  const world = await LimitPartitions.open([limitRule("m", { concurrency: 2 })], { isFormat5 });
+  const request = { kind: "acquire", limit: "m", cost: [], priority: undefined } as const;
+  for (const name of ["a", "b"]) {
+    await world.call(name, undefined);
+    await world.attempt(name, permitCall({ ...request, freesOnBackOff }, 1));
+  }
+  await world.call("healthy", { limit: "m", cost: [] });
+  return world;
+}
+
+test("a permit frees its slot for a long back-off, and the retry waits for it again", async () => {
+  const world = await openWithHolders(true);
+  await world.attempt("a", STARTED, failed({ freesSlots: true }));
+  expect(await world.calls.status(local("healthy"))).toBe("invoked");
+
+  expect(effectsOf(await world.attempt("a", ASK), "limits-granted")).toEqual([]);
+  const granted = effectsOf(await end(world, "healthy"), "limits-granted");
+  expect(granted.map(({ invocationId }) => world.nameOf(invocationId))).toEqual(["a"]);
+  expect(await slots(world, "m")).toBe(2);
+
+  await world.attempt("a", STARTED, failed({ freesSlots: true }));
+  expect(await slots(world, "m")).toBe(1);
+  for (const name of ["a", "b"]) await end(world, name);
+  expect(await world.leftRows()).toEqual([]);
+});
+
+test.each([
+  ["without the option", undefined, true, false],
+  ["for a short back-off", true, false, false],
+  ["in format 5", true, true, true],
+] as const)("a permit keeps its slot %s", async (_name, option, freesSlots, isFormat5) => {
+  const world = await openWithHolders(option, isFormat5);
+
+  await world.attempt("a", STARTED, failed({ freesSlots }), ASK);
+
+  expect(await world.calls.status(local("healthy"))).toBe("inboxed");
 });
