@@ -5,11 +5,12 @@
  * A rule can also apply through a call's scope or a permit, which metadata does not show. So a rule
  * whose first path component starts no handler's limit may be meant for a scope, and any handler's
  * cost may count against it. An operator marks a rule as meant for permits by writing "permit" in
- * its description. Permits may also use a rule that code declares in `stet.rules`, and its units.
+ * its description. Under a first name that code declares in `stet.rules`, permits may use every
+ * pattern, and the declared units.
  */
 import type { HandlerFlow } from "#core/model/flow/flow-metadata";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
-import { readFlowSettings } from "#core/model/index";
+import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
 import { suggestKey } from "#platform/config/suggestion";
 import {
   LISTED_NAMES_MAX,
@@ -103,15 +104,15 @@ export function findUnmatchedLimits(
   }
   const ofRules = rules.all.flatMap((rule) => {
     const { disabled = false, description = "" } = rule.stored ?? {};
-    if (disabled || FOR_PERMITS.test(description) || declared.patterns.has(rule.pattern)) return [];
-    const units = declared.unitsByRoot.get(rule.parts[0] ?? "");
-    // Code that declares no amount may still use any unit in its permits.
-    if (units?.size === 0) return [];
-    if (units !== undefined) {
-      const reach = reachOf(rule);
-      return checkUnits(rule, { ...reach, units: [...new Set([...reach.units, ...units])] });
-    }
-    return (byRule.has(rule) ? undefined : checkPattern(rule)) ?? checkUnits(rule, reachOf(rule));
+    if (disabled || FOR_PERMITS.test(description)) return [];
+    const reach = reachOf(rule);
+    const limit = rule.stored && declared.limits.get(rule.parts[0] ?? "");
+    if (limit !== undefined) return checkDeclaredUnits(rule, limit, reach);
+    const wrongPattern = byRule.has(rule) ? undefined : checkPattern(rule);
+    if (wrongPattern !== undefined) return wrongPattern;
+    const wrongUnits = checkUnits(rule, reach);
+    if (reach.isNamed) return wrongUnits;
+    return checkDeclaredName(rule, declared, wrongUnits.length > 0) ?? wrongUnits;
   });
   const reported = new Set(ofRules.flatMap((found) => found.rules));
   const unused = Map.groupBy(
@@ -131,23 +132,103 @@ export function findUnmatchedLimits(
 
 type DeclaredPatterns = Map<string, { readonly name: string; readonly services: string[] }>;
 
-/** Lists the services that set each pattern, and the declared units by first path component. */
-function summarizeDeclaredRules(declaring: readonly StoredService[]) {
+/** The summary of all declared rules with the same first path component. */
+interface DeclaredLimit {
+  readonly services: Set<string>;
+  /** The units of the rates and budgets, including that for calls, and those listed in `units`. */
+  readonly units: Set<string>;
+  /** True if each of the services lists its `units`, so that permits use no others. */
+  listsUnits: boolean;
+}
+
+interface Declarations {
+  readonly patterns: DeclaredPatterns;
+  readonly limits: ReadonlyMap<string, DeclaredLimit>;
+}
+
+/** Lists the services that set each pattern, and the declared limits by first path component. */
+function summarizeDeclaredRules(declaring: readonly StoredService[]): Declarations {
   const patterns: DeclaredPatterns = new Map();
-  const unitsByRoot = new Map<string, ReadonlySet<string>>();
+  const limits = new Map<string, DeclaredLimit>();
   for (const service of declaring) {
-    for (const rule of declaredRulesOf(service)) {
-      const name = writtenPatternOf(rule);
-      const entry = patterns.get(rule.pattern) ?? { name, services: [] };
+    const all = declaredRulesOf(service);
+    for (const rule of all) {
+      const entry = patterns.get(rule.pattern) ?? { name: writtenPatternOf(rule), services: [] };
       if (hasSettings(rule)) entry.services.push(service.name);
       patterns.set(rule.pattern, entry);
-      const [root = ""] = name.split("/");
-      const { rates, budgets } = readFlowSettings(rule.flow ?? {});
-      const units = [...rates, ...budgets].map(({ unit }) => unit);
-      unitsByRoot.set(root, new Set([...(unitsByRoot.get(root) ?? []), ...units]));
+    }
+    const byRoot = Map.groupBy(all, (rule) => writtenPatternOf(rule).split("/")[0] ?? "");
+    for (const [root, rules] of byRoot) {
+      const limit = limits.get(root) ?? { services: new Set(), units: new Set(), listsUnits: true };
+      limits.set(root, limit);
+      limit.services.add(service.name);
+      limit.listsUnits &&= rules.some(({ units }) => units !== undefined);
+      for (const { flow = {}, units = [] } of rules) {
+        const { rates, budgets } = readFlowSettings(flow);
+        for (const { unit } of [...rates, ...budgets]) limit.units.add(unit);
+        for (const unit of units) limit.units.add(unit);
+      }
     }
   }
-  return { patterns, unitsByRoot };
+  return { patterns, limits };
+}
+
+/** Warns about a stored rule that counts a unit which the code does not use under that name. */
+function checkDeclaredUnits(
+  rule: StoredOrImpliedRule,
+  { services, units: declared, listsUnits }: DeclaredLimit,
+  reach: Reach,
+): readonly UnmatchedLimit[] {
+  // Code that declares neither an amount nor its units may use any unit in its permits.
+  if (rule.amounts.length === 0 || (declared.size === 0 && !listsUnits)) return [];
+  const units = [...new Set([...declared, ...reach.units])].filter((unit) => unit !== CALLS_UNIT);
+  return rule.amounts
+    .filter(({ unit }) => !units.includes(unit))
+    .map(({ unit, text }) => {
+      const problem =
+        `The ${text} of the rule ${rule.name} limits nothing: ` +
+        `the code declares no unit "${unit}" for ${rule.parts[0]}`;
+      const advice =
+        adviseOnSpelling(unit, text, units)?.advice ?? adviseOnDeclared(unit, text, units);
+      return {
+        text: `${problem}. ${advice}${listsUnits ? "" : `. ${PERMITS_ADVICE}`}`,
+        services: [...services],
+        rules: [rule],
+      };
+    });
+}
+
+function adviseOnDeclared(unit: string, text: string, units: readonly string[]): string {
+  const meant = findSimilar(unit, units);
+  if (meant !== undefined) return `Write ${respell(text, meant)}`;
+  const others = units.length > 0 ? `The units are ${listFirstNames(units)}. ` : "";
+  return `${others}Declare "${unit}" in the code, or write ${respell(text, "")} to count calls`;
+}
+
+/**
+ * Warns about a rule whose first name is probably a typo of a declared one. A scope may have a
+ * similar name, so the rule must also count an unknown unit, or have a declared pattern with `*`
+ * once it is corrected.
+ */
+function checkDeclaredName(
+  rule: StoredOrImpliedRule,
+  { patterns, limits }: Declarations,
+  hasUnknownUnit: boolean,
+): UnmatchedLimit | undefined {
+  const [root = "", ...rest] = rule.parts;
+  if (rule.stored === undefined || root === "*") return undefined;
+  if (!hasUnknownUnit && !rest.includes("*")) return undefined;
+  const name = findSimilar(root, limits.keys().take(COMPARED_ROOTS_MAX).toArray());
+  if (name === undefined) return undefined;
+  const meant = [name, ...rest].join("/");
+  if (!hasUnknownUnit && !patterns.has(meant)) return undefined;
+  return {
+    text:
+      `The rule ${rule.name} names the limit ${root}, but the code declares ${name}. ` +
+      `Did you mean ${meant}? ${PERMITS_ADVICE}`,
+    services: [...(limits.get(name)?.services ?? [])],
+    rules: [rule],
+  };
 }
 
 function findMissingRules(declared: DeclaredPatterns, { all }: LimitRuleMatcher) {
@@ -223,24 +304,44 @@ function checkUnits(
     });
 }
 
-/** Suggests a correction for a rule whose unit looks like a typo, such as `rate 30ktokens/1m`. */
-function adviseOn(unit: string, text: string, costed: readonly string[]) {
-  const respell = (written: string) => text.replace(/^\w+ (\d+)[^/]*/, `$1${written}`);
-  if (WORDS_FOR_CALLS.includes(unit)) return { advice: `To count calls, write ${respell("")}` };
+/** Turns a text like `rate 5token/1m` into `5tokens/1m`, with `written` after the count. */
+function respell(text: string, written: string): string {
+  return text.replace(/^\w+ (\d+)[^/]*/, `$1${written}`);
+}
+
+/** Corrects a unit that means calls or begins with a factor, such as `rate 30ktokens/1m`. */
+function adviseOnSpelling(
+  unit: string,
+  text: string,
+  known: readonly string[],
+): { readonly meant?: string; readonly advice: string } | undefined {
+  if (WORDS_FOR_CALLS.includes(unit))
+    return { advice: `To count calls, write ${respell(text, "")}` };
   const [zeros, rest] = [FACTORS[unit.charAt(0)], unit.slice(1)];
-  if (zeros !== undefined && WORDS_FOR_CALLS.includes(rest)) {
-    return { advice: `To count calls, write ${respell(zeros)}` };
+  if (zeros === undefined) return undefined;
+  if (WORDS_FOR_CALLS.includes(rest)) {
+    return { advice: `To count calls, write ${respell(text, zeros)}` };
   }
-  if (zeros !== undefined && (costed.includes(rest) || /^tokens?$/.test(rest))) {
-    return { meant: rest, advice: `Write the count with all its digits: ${respell(zeros + rest)}` };
-  }
+  if (!known.includes(rest) && !/^tokens?$/.test(rest)) return undefined;
+  const advice = `Write the count with all its digits: ${respell(text, zeros + rest)}`;
+  return { meant: rest, advice };
+}
+
+/** Suggests a correction for a rule whose unit no handler costs. */
+function adviseOn(unit: string, text: string, costed: readonly string[]) {
+  const spelled = adviseOnSpelling(unit, text, costed);
+  if (spelled !== undefined) return spelled;
   const meant = findSimilar(unit, costed);
   if (meant !== undefined) {
-    const advice = `The cost is in "${meant}": write ${respell(meant)}, or "${unit}" in stet.cost`;
-    return { meant, advice };
+    const right = respell(text, meant);
+    return {
+      meant,
+      advice: `The cost is in "${meant}": write ${right}, or "${unit}" in stet.cost`,
+    };
   }
   const others = costed.length > 0 ? `Costs are in ${listFirstNames(costed)}. ` : "";
-  return { advice: `${others}Add stet.cost = "${unit}=1", or write ${respell("")} to count calls` };
+  const calls = respell(text, "");
+  return { advice: `${others}Add stet.cost = "${unit}=1", or write ${calls} to count calls` };
 }
 
 /**

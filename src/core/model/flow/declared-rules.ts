@@ -31,6 +31,11 @@ export interface DeclaredRule {
   readonly disabled: boolean;
   /** True for a rule `NAME/*` whose second part is always the caller's scope. */
   readonly scoped: boolean;
+  /**
+   * The units that the service uses under the pattern's first name, besides those of its declared
+   * rates and budgets. Undefined if the service does not say, and so may use any.
+   */
+  readonly units: readonly string[] | undefined;
 }
 
 type FieldType = readonly [expected: string, fits: (value: unknown) => boolean];
@@ -72,6 +77,7 @@ const FIELD_TYPES = new Map<string, FieldType>(
     description: TEXT,
     disabled: FLAG,
     scoped: FLAG,
+    units: texts("tokens"),
   } satisfies Record<FlowField | OwnField, FieldType>),
 );
 
@@ -122,7 +128,7 @@ function readRule(json: unknown): DeclaredRule | string {
     const settings = changeFlowSettings(undefined, given);
     const flow = settings && checkFlowSettings(settings, { pattern: written, concurrency });
     const names = { pattern, written: pattern === written ? undefined : written };
-    return { ...names, concurrency, flow, description, disabled, scoped };
+    return { ...names, concurrency, flow, description, disabled, scoped, units: entry.units };
   } catch (error) {
     if (!(error instanceof FlowSettingError)) throw error;
     return `${error.field} is invalid: ${error.message}`;

@@ -378,6 +378,54 @@ describe("a unit that only one side names", () => {
   });
 });
 
+describe("a stored rule under a name that the code declares", () => {
+  const declaring = (name: string, ...rules: readonly object[]) =>
+    service(name, { "stet.rules": JSON.stringify(rules) });
+  const budget = (unit: string) => ({ budgets: [`10${unit}/1mo`] });
+  const docs = declaring("Docs", { pattern: "model/*", ...budget("tokens") });
+  const ops = (units?: readonly string[]) =>
+    declaring("Ops", { pattern: "ops", units }, { pattern: "ops/*", scoped: true });
+
+  test("is checked although it has the declared pattern", () => {
+    expect(reportOf(docs, [rule("model/*", budget("token"))]).warnings).toEqual([
+      "The budget 10token/1mo of the rule model/* limits nothing: the code declares no unit " +
+        '"token" for model. Write 10tokens/1mo. If permits use the rule, put the word "permits" ' +
+        "into its description",
+    ]);
+    expect(unmatched([docs], rule("model/*", budget("tokens")))).toEqual([]);
+  });
+
+  test.each([
+    [["tokens"], "tokens", []],
+    [["tokens"], "token", [expect.stringMatching(/for ops. Write 10tokens\/1mo$/)]],
+    [["tokens"], "images", [expect.stringMatching(/The units are tokens. Declare "images" in/)]],
+    [[], "tokens", [expect.stringMatching(/for ops. Declare "tokens" in .* to count calls$/)]],
+    [undefined, "tokens", []],
+  ])("with the units %j may count %s", (units, unit, warnings) => {
+    expect(unmatched([ops(units)], rule("ops/*", budget(unit)))).toEqual(warnings);
+  });
+
+  test("may count any unit if another service declares the name without units", () => {
+    const other = declaring("Other", { pattern: "ops" });
+
+    expect(unmatched([ops([]), other], rule("ops/*", budget("tokens")))).toEqual([]);
+  });
+
+  test.each([
+    [rule("modle/*", budget("tokens")), ["model/*"]],
+    [rule("modle/acme", budget("tokens")), ["model/acme"]],
+    [rule("modle/*", undefined, { concurrency: 2 }), ["model/*"]],
+    // This may be the rule of a scope.
+    [rule("modem", undefined, { concurrency: 2 }), []],
+  ])("is told the name if it mistypes it: %#", (mistyped, meant) => {
+    expect(unmatched([docs], rule("model/*", budget("tokens")), mistyped)).toEqual(
+      meant.map((each) =>
+        expect.stringContaining(`the code declares model. Did you mean ${each}?`),
+      ),
+    );
+  });
+});
+
 describe("a limit", () => {
   test.each([
     ["api", "api"],

@@ -36,6 +36,7 @@ test.each([
   ["[null]", "in rule 1, write an object"],
   ['[{"concurrency":1}]', "in rule 1, the pattern is missing"],
   ['[{"pattern":"a/{scope}"}]', "write * for each value"],
+  ['[{"pattern":"a","units":"tokens"}]', 'in the rule "a", units must be a list of texts'],
   ['[{"pattern":"a","rate":["1/1m"]}]', 'in the rule "a", "rate" is unknown. The fields are'],
   ['[{"pattern":"a","constructor":1}]', '"constructor" is unknown'],
   ['[{"pattern":"a","rates":"1/1m"}]', 'rates must be a list of texts, such as ["500/1m"]'],
