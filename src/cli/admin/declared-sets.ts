@@ -6,7 +6,7 @@
 import { basename, extname } from "node:path";
 import type { Command } from "commander";
 import { errorMessage } from "#base/error-message";
-import type { DeclaredSetChange } from "#core/api-types/schedules";
+import { type DeclaredSetChange, formatChangedFields } from "#core/api-types/schedules";
 import {
   type DeclaredSetKind,
   parseDeclarationFile,
@@ -96,7 +96,7 @@ function describe(
     [noun.toUpperCase(), isDryRun ? "WOULD BE" : "IS", "FIELDS"],
     different
       .slice(0, SHOWN_MAX)
-      .map(({ name, change, fields }) => [name, change, fields?.join(", ")]),
+      .map((each) => [each.name, each.change, each.fields && formatChangedFields(each)]),
   );
   const hidden = different.length - SHOWN_MAX;
   const more = hidden > 0 ? `\nand ${hidden} more, which --json lists` : "";

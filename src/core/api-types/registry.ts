@@ -3,7 +3,7 @@
 import type { ExpiryForecast } from "./expiry.ts";
 import type { ReleaseReply, ReleaseSummary } from "./releases.ts";
 import type { SkippedCalls } from "./replay-check.ts";
-import type { DeclaredSetChange } from "./schedules.ts";
+import { type DeclaredSetChange, formatChangedFields } from "./schedules.ts";
 
 /**
  * A handler, as the admin API returns it. Members not listed here are the service settings that the
@@ -94,10 +94,11 @@ export function formatRuleChanges(
   changes: readonly RuleChange[] = [],
   verb: "is" | "will be" = "is",
 ): readonly string[] {
-  return changes.flatMap(({ name, change, fields: all = [], reason }) => {
-    const fields = all.filter((field) => field !== "set").join(", ");
-    if (change === "kept") return `The rule ${name} keeps its ${fields}: ${reason}`;
-    if (change === "changed") return fields ? `The rule ${name} ${verb} changed: ${fields}` : [];
+  return changes.flatMap(({ name, change, fields: all = [], removed = [], reason }) => {
+    const fields = all.filter((field) => field !== "set");
+    if (change === "kept") return `The rule ${name} keeps its ${fields.join(", ")}: ${reason}`;
+    const listed = formatChangedFields({ fields, removed });
+    if (change === "changed") return listed ? `The rule ${name} ${verb} changed: ${listed}` : [];
     return change === "unchanged" ? [] : `The rule ${name} ${verb} ${change}`;
   });
 }

@@ -87,6 +87,16 @@ export interface DeclaredSetChange {
   readonly change: "created" | "changed" | "unchanged" | "deleted";
   /** The fields that differ, if `change` is `changed`. */
   readonly fields?: readonly string[];
+  /** Those of `fields` that a rule no longer has. Absent if there are none. */
+  readonly removed?: readonly string[];
+}
+
+/** Lists the fields of a change for people, such as `concurrency (removed), rates`. */
+export function formatChangedFields({
+  fields = [],
+  removed = [],
+}: Pick<DeclaredSetChange, "fields" | "removed">): string {
+  return fields.map((field) => (removed.includes(field) ? `${field} (removed)` : field)).join(", ");
 }
 
 /**

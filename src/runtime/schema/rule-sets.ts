@@ -149,7 +149,9 @@ function compare(before: FlowRule | undefined, after: FlowRule): DeclaredSetChan
   const fields = (
     ["concurrency", ...FLOW_FIELDS, "description", "disabled", "set"] as const
   ).filter((field) => !isDeepStrictEqual(old[field], now[field]));
-  return fields.length === 0 ? { name, change: "unchanged" } : { name, change: "changed", fields };
+  if (fields.length === 0) return { name, change: "unchanged" };
+  const removed = fields.filter((field) => now[field] === undefined);
+  return { name, change: "changed", fields, ...(removed.length > 0 && { removed }) };
 }
 
 function refuse(text: string): never {

@@ -181,7 +181,7 @@ describe("a set", () => {
   test("removes the fields and rules that it no longer declares, and no others", () => {
     const after = apply(put(book, write("b", {}, 9)), "one", [write("a", {}, 2)]);
     expect(after.changes).toEqual([
-      { name: "a", change: "changed", fields: ["concurrency", "rates"] },
+      { name: "a", change: "changed", fields: ["concurrency", "rates"], removed: ["rates"] },
       { name: "b", change: "deleted" },
     ]);
     expect(after.document.rules.map(({ pattern }) => pattern)).toEqual(["hand", "a"]);

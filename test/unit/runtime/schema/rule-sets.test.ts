@@ -1,5 +1,6 @@
 // How the rules of code, files and operators combine.
 import { expect, test } from "vitest";
+import { formatRuleChanges } from "#core/api-types/registry";
 import type { ServiceRevision } from "#runtime/schema/latest-services";
 import { EMPTY_RULE_DOCUMENT, type RuleDocument } from "#runtime/schema/rule-document";
 import { applyDeploymentRules, applyRuleSet } from "#runtime/schema/rule-sets";
@@ -63,4 +64,19 @@ test("with the rules of the code, a set falls back to them, and drops those that
   expect(limitsOf(first)).toEqual({ a: 5, b: 2, other: 9 });
 
   expect(limitsOf(replace(first, {}, { a: 2 }))).toEqual({ a: 2, other: 9 });
+});
+
+test("the line of a change says which settings are removed", () => {
+  const rule = { pattern: "a", concurrency: undefined, description: undefined, disabled: false };
+  const ofFile = [{ ...rule, flow: { rates: ["5/1m"] } }];
+
+  const { changes } = applyDeploymentRules(
+    earlier,
+    { ofCode: [], ofFile, keepReason: undefined },
+    0,
+  );
+
+  expect(formatRuleChanges(changes)).toEqual([
+    "The rule a is changed: concurrency (removed), rates",
+  ]);
 });
