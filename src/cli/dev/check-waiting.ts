@@ -15,6 +15,8 @@ interface Check {
   readonly uri: string;
   readonly usesHttp1: boolean;
   readonly signal: AbortSignal;
+  readonly print: (line: string) => void;
+  readonly warn: (line: string) => void;
 }
 
 /**
@@ -26,31 +28,40 @@ const SAMPLE = 200;
 const CHECK_TIMEOUT_MS = 10_000;
 
 /**
- * Replays a sample of unfinished calls against the service's new code, and returns warning lines
- * for those that would break. Returns none if the check itself fails.
+ * Replays a sample of unfinished calls against the service's new code, and warns of those that
+ * would break. Prints nothing if the check itself fails.
  */
-export async function replayUnfinishedCalls(check: Check): Promise<readonly string[]> {
-  const { admin, uri, usesHttp1, signal } = check;
+export async function replayUnfinishedCalls(check: Check): Promise<void> {
+  const { admin, uri, usesHttp1, signal, print, warn } = check;
   try {
     // Skip the check for a new project, which has no calls and should not wait for the SQL engine
     // to load.
-    if ((await findRegisteredServices(check)).length === 0) return [];
+    if ((await findRegisteredServices(check)).length === 0) return;
     const response = await fetch(`${admin}/stet/replay`, {
       method: "POST",
       headers: { "content-type": "application/json", ...authorizationOf(check.token) },
       body: JSON.stringify({ uri, use_http_11: usesHttp1, unfinished: true, sample: SAMPLE }),
       signal: AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]),
     });
-    return response.ok ? describe((await response.json()) as ReplayReport) : [];
+    if (!response.ok) return;
+    const report = (await response.json()) as ReplayReport;
+    if (report.failures > 0) for (const line of describe(report)) warn(line);
+    else if (report.calls > 0) print(describeSuccess(report));
   } catch {
     // Skip the check if the service is down again or the node is stopping. `stet dev` still prints
     // any calls that fail later.
-    return [];
   }
 }
 
+/** The check stops each handler with a step that cannot match, which the SDK logs as an error. */
+function describeSuccess({ calls }: ReplayReport): string {
+  return (
+    `Replayed ${calls} unfinished ${calls === 1 ? "call" : "calls"}: this code breaks none. ` +
+    "The check causes the SDK's errors about a mismatch (570) on purpose"
+  );
+}
+
 function describe({ calls, failures, handlers }: ReplayReport): readonly string[] {
-  if (failures === 0) return [];
   return [
     `This code would break ${failures} of ${calls} unfinished calls:`,
     ...handlers.flatMap(({ handler, problems }) =>

@@ -150,11 +150,7 @@ export class ServiceRegistrar {
       if (handlers?.areAvailable !== true || handlers.served === undefined) return;
       const served = JSON.stringify([usesHttp1, ...handlers.served]);
       if (served !== this.#registered || this.#isMissed) {
-        const lines = await replayUnfinishedCalls({
-          ...this.#access,
-          usesHttp1: usesHttp1 === true,
-        });
-        for (const line of lines) warn(line);
+        await replayUnfinishedCalls({ ...this.#access, usesHttp1: usesHttp1 === true });
       }
       if (served !== this.#registered) {
         await this.#register(served, { usesHttp1: usesHttp1 === true, sdk: handlers.sdk });

@@ -116,12 +116,24 @@ test("a registration or a move that requires replay is refused", async () => {
   expect(await ask(`PATCH /deployments/${old.id}`, body)).toMatchObject(refusal);
 });
 
+/** Runs the check of `stet dev` against the old address, and returns its lines. */
+async function checkAsDev(): Promise<readonly string[]> {
+  const lines: string[] = [];
+  const print = (line: string) => void lines.push(line);
+  const { signal } = new AbortController();
+  const target = { admin: server.adminAPIBaseUrl(), uri: old.uri, usesHttp1: false };
+  await replayUnfinishedCalls({ ...target, signal, print, warn: print });
+  return lines;
+}
+
+test("stet dev says that a check which finds nothing causes the SDK's errors", async () => {
+  expect(await checkAsDev()).toEqual([expect.stringMatching(/^Replayed \d+ .* breaks none.*570/)]);
+});
+
 test("code without the service is refused only at the address of the old code", async () => {
-  const signal = new AbortController().signal;
-  const check = { admin: server.adminAPIBaseUrl(), uri: old.uri, usesHttp1: false, signal };
   served.set(old.uri, [FEES]);
 
-  const lines = await replayUnfinishedCalls(check);
+  const lines = await checkAsDev();
   const inPlace = await stet(`replay --deployment ${old.uri}`);
   served.set(old.uri, [bills("remind")]);
   const beside = await stet(`replay --deployment ${await serve(FEES)}`);
