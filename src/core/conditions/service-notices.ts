@@ -50,7 +50,8 @@ export const SERVICE_NOTICES = {
     severity: "notice",
     meaning: "Stet could not read a value for a limit or group in the last hour",
     action:
-      "Correct the template or the handler and register it again, or have callers send the value",
+      "For a permit, correct what the handler sends to stet.limits. For metadata, correct the " +
+      "template or the handler and register it again, or have callers send the value",
     holdsMs: HOUR_MS,
   },
   STREAM_OUTSIDE_SCOPE: {
