@@ -13,7 +13,7 @@ from restate import RestateDurableFuture, TerminalError
 from restate.serde import Serde
 
 from . import _links
-from ._json import TypedSerde, encode, present, read
+from ._json import encode, present, read
 from ._limit import Limit, Unit
 from ._links import ApprovalRequest
 from ._lists import ListPage, sort_of, where_of
@@ -275,12 +275,12 @@ class _Extension(Features):
 
     def get(self, name: State[Any] | str, *args: object, **options: object) -> object:
         if isinstance(name, State):
-            return self._forward("get", name.name, TypedSerde(name.hint))
+            return self._forward("get", name.name, name.serde)
         return self._forward("get", name, *args, **options)
 
     def set(self, name: State[Any] | str, value: object, *args: object, **options: object) -> None:
         if isinstance(name, State):
-            self._forward("set", name.name, value, TypedSerde(name.hint))
+            self._forward("set", name.name, value, name.serde)
         else:
             self._forward("set", name, value, *args, **options)
 

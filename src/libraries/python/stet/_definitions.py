@@ -12,7 +12,6 @@ import restate
 from restate import InvocationRetryPolicy, TerminalError
 from restate.serde import Serde
 
-from . import _hints
 from ._context import (
     Context,
     ObjectContext,
@@ -22,9 +21,10 @@ from ._context import (
     extend,
     scheduler_of,
 )
-from ._json import TypedSerde
 from ._limit import Unit
 from ._metadata import CALL_OPTIONS, CallOptions, ScopeRule, call_metadata, metadata
+from ._readable import require_readable
+from ._serde import PayloadSerde
 from ._state import Field
 
 _Result = Awaitable[object]
@@ -64,14 +64,16 @@ class _WrongInput:
     problem: str
 
 
-class _InputSerde(TypedSerde[object]):
+class _InputSerde(PayloadSerde[object]):
     """Passes a wrong input on to the handler's wrapper, since the SDK would answer it with 500."""
 
     def deserialize(self, buf: bytes) -> object:
         try:
             return super().deserialize(buf)
-        except (ValueError, RecursionError) as error:
+        except ValueError as error:
             return _WrongInput(str(error))
+        except RecursionError:
+            return _WrongInput("The input is wrong: it is nested too deeply")
 
 
 class _Definition:
@@ -110,11 +112,11 @@ class _Definition:
             of_calls = call_metadata(own, input_type, output_type, owner)
             others["metadata"] = {**others.get("metadata", {}), **of_calls}
             if "input_serde" not in others:
-                _hints.require_readable(input_type, f"{owner} has no input_serde, and its input")
-                others["input_serde"] = _InputSerde(input_type)
+                require_readable(input_type, f"{owner} has no input_serde, and its input")
+                others["input_serde"] = _InputSerde(input_type, "The input")
             if "output_serde" not in others:
-                _hints.require_readable(output_type, f"{owner} has no output_serde, and its result")
-                others["output_serde"] = TypedSerde(output_type)
+                require_readable(output_type, f"{owner} has no output_serde, and its result")
+                others["output_serde"] = PayloadSerde(output_type, "The result")
             return register(name=name, **others)(_with_features(function))
 
         return decorate
@@ -124,7 +126,7 @@ def _with_features(function: Callable[..., _Result]) -> Callable[..., _Result]:
     @functools.wraps(function)
     async def handler(context: restate.Context, *given: object) -> object:
         if given and isinstance(given[0], _WrongInput):
-            raise TerminalError(f"The input is wrong: {given[0].problem}", 400)
+            raise TerminalError(given[0].problem, 400)
         scheduler = scheduler_of(context)
         try:
             result = await function(extend(context), *given)

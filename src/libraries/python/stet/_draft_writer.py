@@ -50,7 +50,8 @@ class _Answer(NamedTuple):
 
 
 class DraftWriter:
-    def __init__(self, ingress: IngressUrl) -> None:
+    def __init__(self, ingress: IngressUrl, to_json: Callable[[object], object]) -> None:
+        self._to_json = to_json
         self.count = 0
         self._ingress = ingress
         self._connection = Connection(ingress.url)
@@ -88,7 +89,7 @@ class DraftWriter:
         if self._queued_bytes > _QUEUED_BYTES_MAX:
             bound = f"At most {_QUEUED_BYTES_MAX} bytes of messages can wait for Stet"
             raise BufferError(f"{bound}: await flush() between appends")
-        data = encode(message)
+        data = encode(self._to_json(message))
         self._queue.append(data)
         self._queued_bytes += len(data) + 1
         self.count += 1

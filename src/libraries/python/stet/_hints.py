@@ -93,16 +93,17 @@ def members_of(record: Any) -> Mapping[str, Any]:
     return {field.name: hints[field.name] for field in dataclasses.fields(record)}
 
 
-def require_readable(hint: Any, owner: str, seen: frozenset[object] = frozenset()) -> None:
-    """Raises a `TypeError` unless the library can read values of this type from JSON."""
-    for each in alternatives(hint):
-        kind = kind_of(each)
-        if kind == "other":
-            remedy = "Use a dataclass, a Pydantic model, a TypedDict, a list or a dict"
-            raise TypeError(f"{owner} has the type {each!r}, which JSON cannot carry. {remedy}")
-        if each in seen or is_model(each):
-            continue
-        if kind in ("list", "map"):
-            require_readable(item_of(each), owner, seen | {each})
-        for member in members_of(each).values() if kind == "record" else ():
-            require_readable(member, owner, seen | {each})
+@functools.cache
+def required_of(record: Any) -> frozenset[str]:
+    """Returns the names of the members that a record cannot be read without."""
+    if is_model(record):
+        fields = record.model_fields.items()
+        return frozenset(field.alias or name for name, field in fields if field.is_required())
+    if typing.is_typeddict(record):
+        return frozenset(record.__required_keys__)
+    own = dataclasses.fields(record)
+    return frozenset(it.name for it in own if it.init and it.default is it.default_factory)
+
+
+def name_of(hint: object) -> str:
+    return hint.__name__ if isinstance(hint, type) else repr(hint)

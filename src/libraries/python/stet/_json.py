@@ -8,14 +8,11 @@ import typing
 from collections.abc import Mapping
 from datetime import date
 from decimal import Decimal
-from typing import Any, TypeVar
+from typing import Any
 from uuid import UUID
 
-from restate.serde import Serde
-
 from . import _hints
-
-T = TypeVar("T")
+from ._readable import TAG_REMEDY
 
 
 def encode(value: object) -> bytes:
@@ -53,14 +50,60 @@ def _simplify(value: Any) -> object:
 
 
 def read(hint: Any, data: object, path: str = "$") -> Any:
-    """Converts parsed JSON to a type. Raises a `ValueError` with the path of what does not fit."""
-    problems = []
-    for each in _hints.alternatives(hint):
+    """Converts parsed JSON to a type. Raises a `ValueError` with the path of what does not fit.
+
+    The order of a union's members does not matter. If several fit, the one wins that would write
+    this JSON. If that leaves different values, the JSON is refused.
+    """
+    values, problems = [], []
+    for each in _candidates(_hints.alternatives(hint), data):
         try:
-            return _read_one(each, data, path)
+            values.append(_read_one(each, data, path))
         except ValueError as error:
             problems.append(str(error))
-    raise ValueError(", or ".join(dict.fromkeys(problems)))
+    if not values:
+        raise ValueError(", or ".join(dict.fromkeys(problems)))
+    if len(values) > 1:
+        values = [it for it in values if _sorted_json(it) == _sorted_json(data)] or values
+    for other in values[1:]:
+        if type(other) is not type(values[0]) or other != values[0]:
+            names = f"{type(values[0]).__name__} and {type(other).__name__}"
+            raise ValueError(f"{path} fits both {names}. {TAG_REMEDY}")
+    return values[0]
+
+
+def _sorted_json(value: object) -> str:
+    return json.dumps(value, default=_simplify, sort_keys=True)
+
+
+def _candidates(hints: list[Any], data: object) -> list[Any]:
+    """Leaves out the records of a union that match fewer of an object's members than another.
+
+    So a `Declined` with a wrong `reason` is refused, and not read as a `Paid` that ignores it.
+    """
+    if len(hints) == 1 or not isinstance(data, dict):
+        return hints
+    records = [each for each in hints if _hints.kind_of(each) == "record"]
+    known = {each: len(data.keys() & _hints.members_of(each).keys()) for each in records}
+    matching = [each for each in records if _has_shape(each, data)]
+    most = max((known[each] for each in matching), default=0)
+    # A model may have validators that accept another shape.
+    kept = [each for each in records if each in matching or _hints.is_model(each)]
+    best = [each for each in kept if known[each] >= most] if matching else records
+    return [each for each in hints if each in best or each not in records]
+
+
+def _has_shape(record: Any, data: Mapping[str, object]) -> bool:
+    """Says whether an object has the required members of a record, and none of another's tags."""
+    return _hints.required_of(record) <= data.keys() and all(
+        encode(data[name]) in map(encode, _hints.choices_of(member))
+        for name, member in _hints.members_of(record).items()
+        if name in data and _is_tag(member)
+    )
+
+
+def _is_tag(hint: Any) -> bool:
+    return typing.get_origin(hint) is typing.Literal and len(_hints.choices_of(hint)) == 1
 
 
 def _read_one(hint: Any, data: Any, path: str) -> object:
@@ -96,27 +139,10 @@ def _read_one(hint: Any, data: Any, path: str) -> object:
 def _read_record(hint: Any, data: Mapping[str, object], path: str) -> object:
     """Ignores unknown members, so that old code can read what newer code has written."""
     members = _hints.members_of(hint)
-    if typing.is_typeddict(hint):
-        names, required = list(members), hint.__required_keys__
-    else:
-        fields = [field for field in dataclasses.fields(hint) if field.init]
-        names = [field.name for field in fields]
-        required = [it.name for it in fields if it.default is it.default_factory]
+    names, required = list(members), _hints.required_of(hint)
+    if not typing.is_typeddict(hint):
+        names = [field.name for field in dataclasses.fields(hint) if field.init]
     for name in names:
         if name in required and name not in data:
             raise ValueError(f"{path}.{name} is missing")
     return hint(**{it: read(members[it], data[it], f"{path}.{it}") for it in names if it in data})
-
-
-class TypedSerde(Serde[T]):
-    """The SDK's interface to `encode` and `read`. As in the SDK, None is an empty payload."""
-
-    def __init__(self, hint: object = object) -> None:
-        self._hint = hint
-
-    def serialize(self, obj: T | None) -> bytes:
-        return b"" if obj is None else encode(obj)
-
-    def deserialize(self, buf: bytes) -> T | None:
-        value: T = read(self._hint, json.loads(buf) if buf else None)
-        return value

@@ -44,6 +44,18 @@ AmountsOrTemplates = Mapping[Unit, int | str] | Callable[[Unit], Never]
 #: Matches the texts that Stet accepts as one part of a limit's path.
 PATH_PART = re.compile(r"[a-zA-Z0-9_.-]{1,36}")
 _PERIODS = {"hour": "1h", "day": "1d", "month": "1mo"}
+#: The default of a rule's settings. It is not None, which is what an unset variable gives.
+_UNSET: Any = object()
+_COUNTS = ("amount", "burst", "concurrency", "max_waiting")
+
+
+def require_settings(settings: Mapping[str, object], owner: str) -> None:
+    """Refuses None, NaN and texts for numbers, so that no setting gets lost without an error."""
+    for name, value in settings.items():
+        if value is None:
+            raise TypeError(f"{owner} has None for {name}. Give it a value, or leave it out")
+        if name in _COUNTS and value is not _UNSET and type(value) is not int:
+            raise TypeError(f"{owner} has {value!r} for {name}, which must be an int")
 
 
 @dataclass(frozen=True)
@@ -57,6 +69,11 @@ class Rate(Generic[Unit_co]):
     burst: int | None = None
     """How much may go at once. The default is a tenth."""
 
+    def __post_init__(self) -> None:
+        require_settings(
+            {"amount": self.amount, "per": self.per, **present(burst=self.burst)}, "A rate"
+        )
+
 
 @dataclass(frozen=True)
 class Budget(Generic[Unit_co]):
@@ -67,26 +84,32 @@ class Budget(Generic[Unit_co]):
     _: KW_ONLY
     per: Literal["hour", "day", "month"]
 
+    def __post_init__(self) -> None:
+        require_settings({"amount": self.amount, "per": self.per}, "A budget")
+
 
 @dataclass(frozen=True, kw_only=True)
 class Rule(Generic[Unit_co]):
     """The settings of one level of a limit."""
 
-    concurrency: int | None = None
+    concurrency: int = _UNSET
     """How many calls or steps run at a time."""
-    hold: Literal["running", "until-end"] | None = None
+    hold: Literal["running", "until-end"] = _UNSET
     """With `until-end`, a call keeps its slot while it is suspended."""
     rate: Rate[Unit_co] | Sequence[Rate[Unit_co]] = ()
     budget: Budget[Unit_co] | Sequence[Budget[Unit_co]] = ()
-    time_zone: str | None = None
+    time_zone: str = _UNSET
     """The time zone of budgets, such as `Europe/Berlin`. The default is UTC."""
-    when_spent: Literal["wait", "refuse"] | None = None
+    when_spent: Literal["wait", "refuse"] = _UNSET
     """By default, calls wait for the next period when a budget is spent."""
-    max_waiting: int | None = None
+    max_waiting: int = _UNSET
     """How many calls may wait. Stet refuses further ones, or the oldest with `drop`."""
-    drop: Literal["newest", "oldest"] | None = None
-    max_wait: timedelta | None = None
+    drop: Literal["newest", "oldest"] = _UNSET
+    max_wait: timedelta = _UNSET
     """Stet refuses a call that has waited for this long."""
+
+    def __post_init__(self) -> None:
+        require_settings(vars(self), "A limit")
 
 
 class _RuleOptions(TypedDict, Generic[Unit], total=False):
@@ -254,17 +277,18 @@ def fields_of(rule: Rule[Any]) -> dict[str, object]:
     """Converts a rule to the fields of a rules file, without those that are not set."""
     rates: list[Rate[Any]] = list_of(rule.rate)
     budgets: list[Budget[Any]] = list_of(rule.budget)
+    given = {name: value for name, value in vars(rule).items() if value is not _UNSET}
     return present(
-        concurrency=rule.concurrency,
-        hold=rule.hold,
+        concurrency=given.get("concurrency"),
+        hold=given.get("hold"),
         rates=[print_rate(rate) for rate in rates] or None,
         burst=[_amount(it.burst, it.unit) for it in rates if it.burst is not None] or None,
         budgets=[f"{_amount(it.amount, it.unit)}/{_PERIODS[it.per]}" for it in budgets] or None,
-        time_zone=rule.time_zone,
-        when_spent=rule.when_spent,
-        max_waiting=rule.max_waiting,
-        drop=rule.drop,
-        max_wait=print_duration(rule.max_wait, "max_wait"),
+        time_zone=given.get("time_zone"),
+        when_spent=given.get("when_spent"),
+        max_waiting=given.get("max_waiting"),
+        drop=given.get("drop"),
+        max_wait=print_duration(given.get("max_wait"), "max_wait"),
     )
 
 

@@ -14,6 +14,7 @@ from restate.serde import BytesSerde
 from . import _hints
 from ._durations import print_duration
 from ._json import present, read, to_json
+from ._readable import require_readable
 from ._scheduler import Operation, Scheduler, call
 from ._steps import call_function, run_options_of, run_step
 
@@ -80,7 +81,7 @@ def callback(
     send: Callable[[str], object],
     max_bytes: int | None,
 ) -> Operation[Any]:
-    _hints.require_readable(body_type, "The body of a callback")
+    require_readable(body_type, "The body of a callback")
     link = present(from_body=True, max_bytes=max_bytes)
     links = yield from _create_links(context, timeout, [link])
     yield from _deliver(context, "send the callback's URL", send, links.urls[0])

@@ -18,8 +18,9 @@ from ._limit import (
     list_of,
     print_rate,
     publish_rules,
+    require_settings,
 )
-from ._state import Field
+from ._state import Field, require_comparable
 
 #: From 1 (urgent) to 5. Without one, a call has the priority of its caller, or 3.
 Priority = Literal[1, 2, 3, 4, 5]
@@ -86,6 +87,7 @@ def metadata(
     """
     for field in index:
         _paths.require_scalar("$", field.hint, f"The index cannot have {field.name}")
+        require_comparable(field.name, field.hint)
     # The handlers of a service have different inputs, so its templates cannot read any.
     of_calls = call_metadata(options, Never, Never, "A service")
     expiry = "never" if expires_after == "never" else print_duration(expires_after, "expires_after")
@@ -134,6 +136,7 @@ def _check_combination(options: CallOptions[Any], owner: str) -> None:
     given = set(options)
     for unknown in sorted(given - CALL_OPTIONS):
         raise TypeError(f'{owner} has no option "{unknown}"')
+    require_settings(options, owner)
     groupings = given & {"debounce", "batch", "singleton"}
     if len(groupings) > 1:
         raise TypeError(f"{owner} can have only one of debounce, batch and singleton")

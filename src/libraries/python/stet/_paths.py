@@ -69,4 +69,4 @@ def _path_in(template: str, option: str) -> str:
 def _name_of(hint: object) -> str:
     if hint is Never:
         return "every handler's input: give the option to a handler"
-    return hint.__name__ if isinstance(hint, type) else repr(hint)
+    return _hints.name_of(hint)

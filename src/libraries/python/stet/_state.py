@@ -4,15 +4,33 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
+from datetime import datetime
+from decimal import Decimal
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from . import _hints, _paths
+from ._readable import require_readable
+from ._serde import StateSerde
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
 
 T = TypeVar("T")
 Part = TypeVar("Part")
+
+#: An index compares the JSON of these types as text, where "9.50" follows "100.00", and where
+#: one instant has a different text for each offset.
+_INDEX_REMEDIES: dict[object, str] = {
+    Decimal: "Index an int, such as cents",
+    datetime: "Index a float, such as the result of ctx.time() or timestamp()",
+}
+
+
+def require_comparable(name: str, hint: object) -> None:
+    for each in _hints.alternatives(hint):
+        if each in _INDEX_REMEDIES:
+            problem = f"Stet would compare a {each.__name__} as text"
+            raise TypeError(f"The index cannot have {name}: {problem}. {_INDEX_REMEDIES[each]}")
 
 
 @dataclass(frozen=True)
@@ -22,6 +40,9 @@ class Condition:
     field: str
     operator: str
     value: object
+
+    def __post_init__(self) -> None:
+        require_comparable(self.field, type(self.value))
 
 
 class Field(Generic[T]):
@@ -56,7 +77,8 @@ class State(Field[T]):
     """A key of the state and its type, for `get`, `set`, `clear` and `index`."""
 
     def __init__(self, name: str, type_hint: TypeForm[T]) -> None:
-        _hints.require_readable(type_hint, f"The state {name}")
+        require_readable(type_hint, f"The state {name}")
+        self.serde = StateSerde[T](type_hint, f"The state {name}")
         is_plain = re.fullmatch(r"[^.\[\]\s=$]+", name)
         super().__init__(name, type_hint, name if is_plain else f'["{name}"]')
 

@@ -9,13 +9,14 @@ from typing import Any, Generic, TypeVar
 import restate
 from restate import RunOptions, TerminalError
 
-from . import _hints
 from ._abort import Abort
-from ._json import TypedSerde, read, to_json
+from ._json import read, to_json
 from ._limit import Unit
 from ._permits import PERMIT_OPTIONS, PermitOptions
 from ._provider_errors import backing_off
+from ._readable import require_readable
 from ._scheduler import Operation, wait
+from ._serde import TypedSerde, checked_json
 
 T = TypeVar("T")
 
@@ -49,25 +50,30 @@ class Action:
         self._function = function
         self._args = args
         self._hint = _result_type_of(function)
-        _hints.require_readable(self._hint, f'The result of the step "{name}"')
+        require_readable(self._hint, f'The result of the step "{name}"')
 
     async def perform(self, *first: object) -> object:
         """Runs the function, and returns its result as JSON."""
         with backing_off():
             result = await call_function(self._function, *first, *self._args)
-        # A result that a replay cannot read is never recorded. A retry would only pay again.
+        owner = f'The result of the step "{self.name}"'
         try:
-            data = to_json(result)
-            if self._hint is inspect.Signature.empty and data != result:
+            if self._hint is inspect.Signature.empty and to_json(result) != result:
                 raise TypeError("its function needs a return annotation, which a lambda lacks")
-            self.read(data)
         except (TypeError, ValueError) as error:
-            problem = f'The result of the step "{self.name}" cannot be recorded: {error}'
-            raise TerminalError(problem) from error
-        return data
+            raise TerminalError(f"{owner} cannot be recorded: {error}") from error
+        return recordable(self._hint, result, owner)
 
     def read(self, data: object) -> Any:
         return read(self._hint, data)
+
+
+def recordable(hint: object, value: object, owner: str) -> object:
+    """Checks a value inside a step. The error is terminal, since a retry would only pay again."""
+    try:
+        return checked_json(hint, value, owner)
+    except TypeError as error:
+        raise TerminalError(str(error)) from error
 
 
 def _result_type_of(function: Callable[..., object]) -> object:

@@ -1,6 +1,7 @@
 """A step that writes a draft to a stream: its journal entries, and each of its runs."""
 
-from collections.abc import Mapping
+import functools
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import restate
@@ -20,6 +21,7 @@ def streamed_step(
     context: restate.Context,
     stream: str,
     action: Action,
+    to_json: Callable[[object], object],
     draft_options: Mapping[str, object],
     options: RunOptions[Any],
 ) -> Operation[Any]:
@@ -29,7 +31,8 @@ def streamed_step(
         return call(context, STREAMS, handler, parameter, stream)
 
     def write() -> Operation[Any]:
-        return run_step(context, action.name, lambda: _write_draft(context, begin, action), options)
+        perform = functools.partial(_write_draft, context, begin, action, to_json)
+        return run_step(context, action.name, perform, options)
 
     try:
         begin = (yield from ask("open", **draft_options))["begin"]
@@ -58,9 +61,11 @@ def streamed_step(
     return action.read(written.get("result"))
 
 
-async def _write_draft(context: restate.Context, begin: str, action: Action) -> dict[str, object]:
+async def _write_draft(
+    context: restate.Context, begin: str, action: Action, to_json: Callable[[object], object]
+) -> dict[str, object]:
     # Only a run needs the address: `stet replay` sends none.
-    writer = DraftWriter(find_ingress_url(context.request().attempt_headers))
+    writer = DraftWriter(find_ingress_url(context.request().attempt_headers), to_json)
     draft = None
     try:
         draft = await writer.begin(begin)

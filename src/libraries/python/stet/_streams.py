@@ -5,14 +5,16 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Generic, Literal, TypeVar, TypeVarTuple, Unpack
 
-from . import _hints, _json
+from . import _json
 from ._draft_writer import Draft
 from ._durations import print_duration
 from ._json import encode, present
 from ._limit import Unit
 from ._permits import with_permit
+from ._readable import require_readable
 from ._scheduler import Operation, Pending, Scheduler, call
-from ._steps import Action, StepOptions, run_options_of
+from ._serde import checked_json
+from ._steps import Action, StepOptions, recordable, run_options_of
 from ._streamed_step import STREAMS, streamed_step
 
 T = TypeVar("T")
@@ -45,7 +47,8 @@ class Stream(Generic[Message]):
     """If Stet refuses an operation of a stream, awaiting it raises the SDK's `TerminalError`."""
 
     def __init__(self, scheduler: Scheduler, name: str, message_type: object) -> None:
-        _hints.require_readable(message_type, f"A message of the stream {name}")
+        self._owner = f"A message of the stream {name}"
+        require_readable(message_type, self._owner)
         self.name = name
         self._scheduler = scheduler
         self._message_type = message_type
@@ -74,6 +77,7 @@ class Stream(Generic[Message]):
             context,
             self.name,
             Action(name, action, args),
+            lambda message: recordable(self._message_type, message, self._owner),
             present(reset=reset, keep=keep or None),
             run_options_of(options),
         )
@@ -82,7 +86,8 @@ class Stream(Generic[Message]):
 
     def append(self, message: Message, /, *more: Message) -> Awaitable[StreamEnd]:
         """Appends messages exactly once. Each call is a journal entry, so use `run` for tokens."""
-        return self._call("append", [message, *more], _read_end)
+        messages = [checked_json(self._message_type, it, self._owner) for it in (message, *more)]
+        return self._call("append", messages, _read_end)
 
     def create(
         self,
@@ -143,7 +148,10 @@ class Stream(Generic[Message]):
         return Pending(self._scheduler, future, read)
 
     def _read_page(self, answer: Any) -> StreamPage[Message]:
-        messages = [_json.read(self._message_type, each) for each in answer["messages"]]
+        try:
+            messages = [_json.read(self._message_type, each) for each in answer["messages"]]
+        except ValueError as error:
+            raise ValueError(f"{self._owner} is wrong: {error}") from error
         return StreamPage(answer["offset"], answer["closed"], messages)
 
     def _read_all(self, offset: str | None) -> Operation[list[Message]]:

@@ -4,7 +4,8 @@ import asyncio
 import json
 from collections.abc import Callable
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
+from decimal import Decimal
 from typing import Any
 
 import pytest
@@ -15,6 +16,7 @@ from services import Order, count, paid, turns, users
 from shop import Reply, title
 
 MINUTE = timedelta(minutes=1)
+NAN = float("nan")
 untyped: Any = stet
 
 
@@ -197,7 +199,28 @@ MISTAKES: dict[str, Callable[[], object]] = {
     "need the option limit": lambda: define(cost={"tokens": 1}),
     "belong into that": lambda: define(limit=paid, cost={"tokens": 1}, concurrency=1),
     "concurency": lambda: define(concurency=1),
-    "<class 'bytes'>, which JSON cannot carry": define_with_bytes,
+    "bytes, which JSON cannot carry. Use a str": define_with_bytes,
+    "tuple[int, str], which JSON cannot carry. Use a dataclass, or tuple[T, ...]": lambda: (
+        stet.State("a", tuple[int, str])
+    ),
+    "dict[int, str], which JSON cannot carry. Use str for the keys": lambda: stet.State(
+        "a", dict[int, str]
+    ),
+    "price: Stet would compare a Decimal as text. Index an int": lambda: stet.metadata(
+        index=[stet.State("price", Decimal)]
+    ),
+    "at: Stet would compare a datetime as text": lambda: stet.metadata(
+        index=[stet.State("all", list[datetime]).field("at", "[0]", datetime | None)]
+    ),
+    "cost: Stet would compare a Decimal": lambda: stet.State("cost", Decimal).gte(Decimal(20)),
+    "A limit has None for concurrency": lambda: untyped.limit("a", concurrency=None),
+    "A limit has None for max_wait": lambda: untyped.Rule(max_wait=None),
+    "A limit has nan for concurrency": lambda: untyped.Rule(concurrency=NAN),
+    "A limit has '5' for max_waiting": lambda: untyped.Rule(max_waiting="5"),
+    "A rate has nan for amount": lambda: untyped.Rate(NAN, per=MINUTE),
+    "A budget has None for amount": lambda: untyped.Budget(None, per="day"),
+    "Shop/buy has None for rate": lambda: define(rate=None),
+    "Shop/buy has nan for concurrency": lambda: define(concurrency=NAN),
     "give the option to a handler": lambda: stet.Service("Shop", about=["user"]),
     "about: usr is no string": lambda: stet.handler_metadata(Cart, about=["usr"]),
     'has no handler "gone"': lambda: restate.app([stet.VirtualObject("A", on_expiry="gone")]),

@@ -50,7 +50,7 @@ def write(answers: list[bytes], action: Callable[[DraftWriter], Awaitable[None]]
     async def run() -> None:
         async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
             url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}/prefix"
-            writer = DraftWriter(IngressUrl(url, "Check it"))
+            writer = DraftWriter(IngressUrl(url, "Check it"), lambda message: message)
             try:
                 await writer.begin("/begin?token=secret")
                 await writer.write(lambda: action(writer))

@@ -438,6 +438,47 @@ def test_state_and_lists_have_their_types_and_their_tenant(stet_server: Server) 
     assert play(stet_server, script).result() == [[["acme", 2]], [], True, None]
 
 
+def test_no_step_state_or_message_changes_its_class(stet_server: Server) -> None:
+    class Aside(Turn): ...
+
+    runs = []
+
+    async def speak() -> Turn:
+        runs.append("speak")
+        return Aside("a")
+
+    async def stream(draft: stet.Draft[Turn]) -> None:
+        runs.append("stream")
+        draft.append(Aside("a"))
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        asides: list[Turn] = [Aside("a")]
+        with pytest.raises(TypeError, match=r"The state turns cannot be recorded: \$\[0\] has"):
+            ctx.set(turns, asides)
+        with pytest.raises(TypeError, match="A message of the stream a cannot be recorded"):
+            ctx.stream("a", Turn).append(Aside("a"))
+        ctx.set("title", 7)
+        with pytest.raises(ValueError, match=r"The state title is wrong: \$ must have the type"):
+            await ctx.get(shop.title)
+        return [
+            await failure_of(ctx.step("speak", speak)),
+            await failure_of(ctx.stream("a", Turn).run("stream", stream)),
+        ]
+
+    async def reporting(ctx: stet.ObjectContext) -> object:
+        try:
+            return await script(ctx)
+        except (AssertionError, pytest.fail.Exception) as error:
+            raise restate.TerminalError(str(error)) from error
+
+    problem = "cannot be recorded: $ has the type Aside, and would be read back as Turn"
+    assert [each.split(". ")[0] for each in play(stet_server, reporting).result()] == [
+        f'The result of the step "speak" {problem}',
+        f"A message of the stream a {problem}",
+    ]
+    assert runs == ["speak", "stream"]
+
+
 def test_each_call_of_a_stream(stet_server: Server) -> None:
     async def script(ctx: stet.ObjectContext) -> object:
         stream = ctx.stream("a", Turn)
