@@ -66,6 +66,17 @@ def test_the_model_sees_the_text_that_the_page_has_kept(acme: Client, way: str) 
     assert "The end" not in text
 
 
+def test_a_conversation_goes_on_after_its_stream_was_deleted_during_an_answer(acme: Client) -> None:
+    acme.call(ask, "Tell me a story", key=KEY)
+    until(acme, Text)
+    stream = f"{acme.ingress}/stet.streams/@acme/chat/{KEY}"
+    httpx2.delete(stream, trust_env=False).raise_for_status()
+
+    acme.call(ask, "Hello", key=KEY)
+
+    assert until(acme, End, 2)[1].startswith("I am a mock")
+
+
 def test_an_approval_does_not_hold_up_the_next_question(acme: Client) -> None:
     acme.call(ask, "Refund order 7", key=KEY)
     approval, _ = until(acme, Approval)
