@@ -160,6 +160,8 @@ class KeyedLimit(Generic[Unit, *Keys]):
 #: The rules of each limit in this process. A later limit of the same name replaces the earlier.
 _declared: dict[str, list[dict[str, object]]] = {}
 _unpublished: set[str] = set()
+#: The units of all declarations of each name, since steps may use any of those.
+_units: dict[str, tuple[str, ...]] = {}
 
 
 @overload
@@ -222,6 +224,7 @@ def limit(
     amounts = [it for rule in levels for it in (*list_of(rule.rate), *list_of(rule.budget))]
     named = dict.fromkeys([*units, *(amount.unit for amount in amounts)])
     all_units = tuple(unit for unit in named if unit not in (None, "calls"))
+    _units[name] = tuple(dict.fromkeys([*_units.get(name, ()), *all_units]))
     if each_key is None:
         return Limit(name, all_units, has_tenants=each is not None)
     return KeyedLimit(name, all_units, len(levels) - 1)
@@ -245,7 +248,11 @@ def _declare(name: str, rules: list[dict[str, object]]) -> None:
 def publish_rules() -> str | None:
     """Returns the value of `stet.rules`: the rules of all limits that are declared so far."""
     _unpublished.clear()
-    rules = [rule for rules in _declared.values() for rule in rules]
+    rules = [
+        rule
+        for name, (first, *others) in _declared.items()
+        for rule in ({**first, "units": _units[name]}, *others)
+    ]
     return encode(rules).decode() if rules else None
 
 

@@ -61,6 +61,7 @@ def test_a_limit_becomes_a_rule_for_each_of_its_levels() -> None:
             "concurrency": 50,
             "rates": ["500/1m", "9000tokens/1m30s"],
             "burst": ["5"],
+            "units": ["tokens"],
         },
         {
             "pattern": "whole/*",
@@ -78,7 +79,11 @@ def test_keys_are_no_scopes_and_a_limit_without_settings_sets_nothing() -> None:
     stet.limit("theirs", units=["tokens"], each=stet.Rule())
 
     assert rules_of("keys")[-1] == {"pattern": "keys/*", "concurrency": 1}
-    assert rules_of("theirs") == [{"pattern": "theirs"}, {"pattern": "theirs/*", "scoped": True}]
+    assert list(rules_of("keys")[0].items())[-1] == ("units", [])
+    assert rules_of("theirs") == [
+        {"pattern": "theirs", "units": ["tokens"]},
+        {"pattern": "theirs/*", "scoped": True},
+    ]
 
 
 def test_a_second_declaration_does_not_take_the_settings_away() -> None:
@@ -88,6 +93,7 @@ def test_a_second_declaration_does_not_take_the_settings_away() -> None:
     with pytest.raises(TypeError, match="declared twice"):
         stet.limit("twice", concurrency=2)
     assert rules_of("twice")[0]["concurrency"] == 1
+    assert rules_of("twice")[0]["units"] == ["tokens"]
 
 
 def test_each_option_of_an_object_and_of_its_handlers_becomes_its_metadata() -> None:
