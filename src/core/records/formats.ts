@@ -160,6 +160,7 @@ const FIRST_FORMATS = {
    *   order, and always store a result.
    * - An ingested record is never refused once it was acknowledged, and the records of one source
    *   join a call group in order.
+   * - A permit can free its slots while its invocation backs off.
    * - Handlers can read a stream without waiting, and a budget's refusal describes the budget.
    *
    * The partition rule that turns this on also makes new journals count their bytes.

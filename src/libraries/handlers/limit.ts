@@ -113,6 +113,8 @@ interface Declaration {
 
 /** The limits of this process, by name. */
 const declared = new Map<string, Declaration>();
+/** The units of all declarations of each name, by which Stet notices a rule in another unit. */
+const declaredUnits = new Map<string, ReadonlySet<string>>();
 
 /**
  * Declares a limit for the whole cluster. Services that are defined afterwards carry its rules to
@@ -139,6 +141,7 @@ export function limit(name: string, given: object = {}): Limit {
   const amounts = levels.flatMap(({ rate, budget }) => [...listOf(rate), ...listOf(budget)]);
   const used = amounts.flatMap((amount) => (typeof amount === "string" ? [] : Object.keys(amount)));
   const units = [...new Set([...named, ...used])].filter((it) => it !== "per" && it !== "calls");
+  declaredUnits.set(name, new Set([...(declaredUnits.get(name) ?? []), ...units]));
   return {
     name,
     units,
@@ -165,9 +168,16 @@ function declare(name: string, next: Declaration): void {
 
 /** Returns the value of `stet.rules`: the rules of all limits that are declared so far. */
 export function publishRules(): string | undefined {
-  const limits = [...declared.values()];
-  for (const each of limits) each.isPublished = true;
-  return limits.length === 0 ? undefined : JSON.stringify(limits.flatMap(({ rules }) => rules));
+  for (const each of declared.values()) each.isPublished = true;
+  const rules = [...declared].flatMap(
+    ([
+      name,
+      {
+        rules: [first, ...others],
+      },
+    ]) => [{ ...first, units: [...(declaredUnits.get(name) ?? [])] }, ...others],
+  );
+  return rules.length === 0 ? undefined : JSON.stringify(rules);
 }
 
 /** @throws TypeError if no service tells Stet about the limit, which would then limit nothing */

@@ -225,7 +225,9 @@ test("wrong and conflicting declarations are refused", async () => {
   expect((await registerDeclaring("v1", [{ pattern: "llm", rates: ["5"] }])).noted).toContain(
     'stet.rules of the service Ask is wrong: in the rule "llm", rates is invalid',
   );
-  expect((await registerDeclaring("v1", MODEL_RULES, [{ pattern: "llm" }])).noted).toContain(
+  expect(
+    (await registerDeclaring("v1", MODEL_RULES, [{ pattern: "llm", concurrency: 1 }])).noted,
+  ).toContain(
     "The services Ask and Sum declare the rule llm differently in stet.rules: see concurrency",
   );
 });

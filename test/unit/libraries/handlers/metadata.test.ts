@@ -40,6 +40,7 @@ test("a limit becomes a rule for each of its levels", () => {
       concurrency: 50,
       rates: ["500/1m", "9000tokens/1m30s", "5images/1m30s"],
       burst: ["5"],
+      units: ["tokens", "images"],
     },
     {
       pattern: "whole/*",
@@ -61,7 +62,10 @@ test("keys that are no tenants are not marked as scopes, so no tenant may read t
 test("a limit without settings leaves its rules to operators", () => {
   stet.limit("theirs", { units: ["tokens"], each: {} });
 
-  expect(rulesOf("theirs")).toEqual([{ pattern: "theirs" }, { pattern: "theirs/*", scoped: true }]);
+  expect(rulesOf("theirs")).toEqual([
+    { pattern: "theirs", units: ["tokens"] },
+    { pattern: "theirs/*", scoped: true },
+  ]);
 });
 
 test("a second declaration does not take a limit's settings away", () => {
@@ -70,7 +74,7 @@ test("a second declaration does not take a limit's settings away", () => {
   stet.limit("twice", { units: ["tokens"] });
 
   expect(() => stet.limit("twice", { concurrency: 2 })).toThrow("declared twice");
-  expect(rulesOf("twice")).toMatchObject([{ concurrency: 1 }]);
+  expect(rulesOf("twice")).toMatchObject([{ concurrency: 1, units: ["tokens"] }]);
 });
 
 test("each option of an object and of its handlers becomes its metadata", async () => {
