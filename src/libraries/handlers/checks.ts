@@ -16,6 +16,15 @@ export function refuseUnknown(others: object, owner: string): void {
   if (name !== undefined) throw new TypeError(`${owner} has no option "${name}"`);
 }
 
+/** A value from a missing setting or variable must not leave a limit without effect. */
+export function refuseUndefinedLimits(options: object, owner: string): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (!["limit", "concurrency", "rate", "budget"].includes(name)) continue;
+    if ((value ?? undefined) !== undefined) continue;
+    throw new TypeError(`${owner} has no value for ${name}. To limit nothing, leave it out`);
+  }
+}
+
 /** Prints a duration as Stet reads it. An absent one stays absent. */
 export function printDuration(duration: Duration, name: string): string;
 export function printDuration(duration: Duration | undefined, name: string): string | undefined;

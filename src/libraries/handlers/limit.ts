@@ -1,7 +1,7 @@
 /** Limits that code declares, and the rules that they stand for. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
-import { listOf, printDuration, refuseUnknown } from "./checks.ts";
+import { listOf, printDuration, refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
 import { PROVIDER_BUSY } from "./provider-errors.ts";
 
 /** A number of calls in a period, such as `60/1m`. */
@@ -209,6 +209,7 @@ function fieldsOf(rule: Rule, owner: string): object {
   const { concurrency, hold, rate, burst, budget, timeZone, ...rest } = rule;
   const { whenSpent, maxWaiting, drop, maxWait, ...others } = rest;
   refuseUnknown(others, owner);
+  refuseUndefinedLimits(rule, owner);
   const rates = listOf(rate).flatMap((each) =>
     typeof each === "string" ? each : printAmounts(each, `/${printDuration(each.per, "per")}`),
   );

@@ -58,7 +58,9 @@ export function* approval<Choice extends string>(
   const { urls, expiresAt, answered } = yield* createLinks(context, timeout, buttons);
   const links = Object.fromEntries(choices.map((choice, index) => [choice, urls[index]]));
   const request = { title, links, expiresAt } as ApprovalRequest<Choice>;
-  if (show !== undefined) scheduler.callHandler(() => show(request));
+  const shown = scheduler.callHandler(() => show?.(request));
+  // Nothing awaits an async `show`, so its failure would end the whole process.
+  if (shown instanceof Promise) shown.catch((error) => context.console.error("show failed", error));
   if (send !== undefined) yield* deliver(context, "send the approval", () => send(request));
   const answer = yield* wait(answered);
   if (answer === undefined) return undefined;

@@ -1,6 +1,6 @@
 /** Typed options of services and handlers, and the `stet.*` metadata that they stand for. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
-import { listOf, printDuration, refuseUnknown } from "./checks.ts";
+import { listOf, printDuration, refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
 import { type CallRate, keysOf, publishRules, requireUnits, type SelectedLimit } from "./limit.ts";
 import type { AboutField, Amount, Field } from "./paths.ts";
 
@@ -115,6 +115,7 @@ export function callMetadata(options: AnyCallOptions, owner: string): Metadata {
   const { limit, cost, used, concurrency, rate, priority, ...rest } = options;
   const { debounce, batch, singleton, group, about, ...others } = rest;
   refuseUnknown(others, owner);
+  refuseUndefinedLimits(options, owner);
   if (limit !== undefined) requireUnits(limit, cost ?? {}, "cost");
   if (limit !== undefined && used !== undefined) requireUnits(limit, used, "used");
   return withPrefix({

@@ -7,6 +7,8 @@ import { type Operation, wait } from "#libraries/client/operation";
 interface Task {
   readonly operation: Operation<unknown>;
   readonly result: PromiseWithResolvers<unknown>;
+  /** Whether the operation may still write journal entries. */
+  readonly writes: boolean;
 }
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
@@ -24,20 +26,15 @@ export class Scheduler {
 
   /** Returns a promise that starts the operation when it is awaited, as the SDK's `run` does. */
   schedule<T>(operation: Operation<T>): Promise<T> {
-    let started: Promise<T> | undefined;
-    const start = () => (started ??= this.#start(operation) as Promise<T>);
-    return {
-      // biome-ignore lint/suspicious/noThenProperty: it is a promise
-      then: (onValue, onError) => start().then(onValue, onError),
-      catch: (onError) => start().catch(onError),
-      finally: (onEnd) => start().finally(onEnd),
-      [Symbol.toStringTag]: "Promise",
-    };
+    return lazy(() => this.#start(operation, true));
   }
 
-  /** Lets the handler await a call that it has made beside operations, or not at all. */
+  /**
+   * Lets the handler await a call that it has made, beside operations or not at all. The call
+   * writes no further entries, so the handler may use its context meanwhile.
+   */
   track<T>(call: RestatePromise<T>): Promise<T> {
-    return this.schedule(wait(call));
+    return lazy(() => (this.#isBusy ? call : this.#start(wait(call), false)));
   }
 
   /** @throws TypeError if the handler uses its context while operations are running */
@@ -50,35 +47,49 @@ export class Scheduler {
   }
 
   /** Calls back the handler's code in the middle of an operation, and lets it use the context. */
-  callHandler(callback: () => unknown): void {
+  callHandler(callback: () => unknown): unknown {
     this.#isBusy = false;
     try {
-      callback();
+      return callback();
     } finally {
       this.#isBusy = true;
     }
   }
 
-  async #start(operation: Operation<unknown>): Promise<unknown> {
+  async #start<T>(operation: Operation<T>, writes: boolean): Promise<T> {
     this.requireIdle("A step or an approval");
     const result = Promise.withResolvers();
-    if (this.#collected.push({ operation, result }) === 1) void this.#runCollected();
-    return await result.promise;
+    if (this.#collected.push({ operation, result, writes }) === 1) void this.#runCollected();
+    return (await result.promise) as T;
   }
 
   async #runCollected(): Promise<void> {
     // The other operations of a `Promise.all` join in later microtasks.
     await setImmediate();
     const tasks = this.#collected.splice(0);
-    this.#isBusy = true;
+    const writes = tasks.some((task) => task.writes);
+    if (writes) this.#isBusy = true;
     const outcomes = await runTogether(tasks.map(({ operation }) => operation));
-    this.#isBusy = false;
+    if (writes) this.#isBusy = false;
     for (const { operation, result } of tasks) {
       const outcome = outcomes.get(operation) as Outcome;
       if ("error" in outcome) result.reject(outcome.error);
       else result.resolve(outcome.value);
     }
   }
+}
+
+/** Returns a promise that calls `start` when it is first awaited. */
+function lazy<T>(start: () => Promise<T>): Promise<T> {
+  let started: Promise<T> | undefined;
+  const get = () => (started ??= start());
+  return {
+    // biome-ignore lint/suspicious/noThenProperty: it is a promise
+    then: (onValue, onError) => get().then(onValue, onError),
+    catch: (onError) => get().catch(onError),
+    finally: (onEnd) => get().finally(onEnd),
+    [Symbol.toStringTag]: "Promise",
+  };
 }
 
 async function runTogether(operations: readonly Operation<unknown>[]) {

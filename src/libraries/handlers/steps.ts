@@ -60,13 +60,16 @@ export function* plainStep<T>(
 }
 
 /**
- * The SDK would retry a result that it cannot record without any bound, and pay for each run.
+ * The SDK would retry a result that it cannot write without any bound, and pay for each run. One
+ * that it cannot read again would fail each replay.
  *
- * @throws TerminalError if the serde cannot write the result
+ * @throws TerminalError if the serde cannot write the result, or refuses to read it
  */
-export function serializeResult<T>(name: string, result: T, serde: Pick<Serde<T>, "serialize">) {
+export function serializeResult<T>(name: string, result: T, serde: Serde<T>) {
   try {
-    return serde.serialize(result);
+    const bytes = serde.serialize(result);
+    serde.deserialize(bytes);
+    return bytes;
   } catch (error) {
     const problem = `The result of the step "${name}" cannot be recorded: ${errorMessage(error)}`;
     throw new TerminalError(problem);

@@ -91,7 +91,7 @@ export function openStream<Message>(
       const { keep, reset, ...options }: DraftOptions = given ?? {};
       const write = async (draft: Draft<Message>) => {
         const result = await backingOff(action)(draft);
-        serializeResult(name, result, JSON_SERDE);
+        serializeResult(name, [result], JSON_SERDE);
         return result;
       };
       const step = { context, stream, name, action: write };

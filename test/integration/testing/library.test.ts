@@ -140,10 +140,11 @@ describe("a step with a limit", () => {
       await context.step("plain", count, { limit: single }).catch(String),
       await context.stream("a").run("streamed", count).catch(String),
       `${(await context.step("own", count, { serde })) + 1n}`,
+      await context.step("unread", () => "x" as never, { serde }).catch(String),
     ]);
 
     const refused = expect.stringContaining("cannot be recorded");
-    expect(results).toEqual([refused, refused, "4"]);
+    expect(results).toEqual([refused, refused, "4", refused]);
   });
 
   test("counts a key with a slash as one key", async () => {
@@ -284,7 +285,7 @@ describe("links", () => {
         ...question,
         choices: ["Yes", "No"],
         send: (request) => requests.push(request),
-        show: ({ links }) => context.stream("shown").append(links.No),
+        show: async ({ links }) => context.stream("shown").append(links.No),
       }),
     );
     await expect.poll(() => requests.length, WAIT).toBe(1);
@@ -329,6 +330,20 @@ describe("links", () => {
 
     expect(result).toBe(expected);
   });
+});
+
+test("an append that nobody awaits does not disturb a replay", async () => {
+  let attempts = 0;
+
+  const result = await play("forgets", async (context) => {
+    context.stream("log").append("begun").catch(String);
+    await context.date.now();
+    context.set("title", "set");
+    if (++attempts < 3) throw new Error("again");
+    return attempts;
+  });
+
+  expect([result, await server.messagesOf("@forgets/log")]).toEqual([3, ["begun"]]);
 });
 
 test("a list has only the objects of the handler's tenant", async () => {

@@ -161,6 +161,8 @@ const untyped = stet as unknown as Record<
 test.each([
   [() => untyped.limit("a", { each: { concurency: 1 } }), 'limit a has no option "concurency"'],
   [() => untyped.limit("a", { concurrency: Number.NaN }), "has no number for concurrency"],
+  [() => untyped.limit("a", { each: { budget: undefined } }), "has no value for budget"],
+  [() => untyped.metadata({ concurrency: undefined }), "has no value for concurrency"],
   [() => untyped.limit("a/b"), '"a/b" cannot name a limit'],
   [() => untyped.limit("a", { budget: { per: "day" } }), "needs an amount"],
   [() => untyped.metadata({ expiresAfter: { day: 1 } }), "expiresAfter must be a duration"],
