@@ -111,8 +111,11 @@ test("tokens with limits get only what keeps to them", async () => {
   expect(tokens).toContainEqual(
     expect.objectContaining({ name: "limited", limits: { services: ["Shop*"] } }),
   );
-  const isRefused = (index: number): boolean =>
-    !isOpen(index) && ALL_ROUTES[index]?.operation.keepsLimits !== true;
+  const isRefused = (index: number): boolean => {
+    const { keepsLimits, name } = ALL_ROUTES[index]?.operation ?? {};
+    // Budgets count the calls of all services, and an empty list would say that there are none.
+    return !isOpen(index) && (keepsLimits !== true || name === "view_scope_budgets");
+  };
   expect(await refusalsFor("limited")).toEqual(expected(403, isRefused));
 });
 
