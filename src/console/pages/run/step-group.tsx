@@ -35,9 +35,13 @@ export function GroupNotes({ step, linkToStream }: GroupProps) {
       ))}
       {stream !== undefined && (
         <span>
-          <a href={linkToStream?.(stream.name)} tabIndex={-1}>
-            {oneLine(stream.name)}
-          </a>
+          {linkToStream === undefined ? (
+            oneLine(stream.name)
+          ) : (
+            <a href={linkToStream(stream.name)} tabIndex={-1}>
+              {oneLine(stream.name)}
+            </a>
+          )}
           {endOf(stream) && ` · ${endOf(stream)}`}
         </span>
       )}
