@@ -176,6 +176,12 @@ connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL en
 integration-all: setup ## integration and connectors in one run, which takes less time than both
 	@INTEGRATION=all $(VITEST) --project 'integration*'
 
+integration-short: setup ## integration-all without its most costly files, as CI runs it
+	@INTEGRATION=short $(VITEST) --project 'integration*'
+
+integration-long: setup ## only those files: clusters under faults, upgrades, changes of certificates
+	@INTEGRATION=long $(VITEST) --project 'integration*'
+
 ##@ Compatibility: the original server, SDKs and standards
 
 conformance: setup $(ORACLE) test/compat/conformance/run.ts ## the same suite against the original server and against Stet

@@ -25,10 +25,20 @@ const CONNECTORS = [
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
+/** The most costly runs of real nodes, for `make integration-long`. CI has no time for them. */
+const LONG = [
+  "test/integration/cluster/{ingestion,linearizability,outbox}.test.ts",
+  "test/integration/{change-feed/failover,deployments/dial-in-cluster}.test.ts",
+  "test/integration/{faults/ordinary-*,machine/several-nodes,marks/marks,outbox/outbox}.test.ts",
+  "test/integration/{streams/protocol-three-nodes,upgrade/rolling-restart}.test.ts",
+  "test/integration/tls/{change-over,first-cluster}.test.ts",
+];
 /** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
 const CHOICES: Readonly<Record<string, readonly [include: string[], exclude: string[]]>> = {
   core: [ALL, CONNECTORS],
   connectors: [CONNECTORS, []],
+  short: [ALL, LONG],
+  long: [LONG, []],
 };
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
