@@ -10,7 +10,7 @@ import { errorMessage } from "#base/error-message";
 import { type Operation, wait } from "#libraries/client/operation";
 import type { StepRetries } from "#libraries/client/stream-types";
 import { stepSignal } from "#libraries/client/streamed-step";
-import { refuseUnknown } from "./checks.ts";
+import { refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
 import type { CostIsFor } from "./metadata.ts";
 import { type PermitOptions, withPermit } from "./permits.ts";
 import { backingOff } from "./provider-errors.ts";
@@ -34,6 +34,7 @@ export function* limitedStep<T>(
   const { maxRetryAttempts, maxRetryDuration, initialRetryInterval, ...rest } = retries;
   const { maxRetryInterval, retryIntervalFactor, ...others } = rest;
   refuseUnknown(others, "A step");
+  refuseUndefinedLimits(options, "A step");
   return yield* withPermit(context, options, create(retries));
 }
 

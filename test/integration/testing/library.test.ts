@@ -40,9 +40,8 @@ const SERVICES = { services: [agent, plain], logger: () => undefined };
 
 let server: TestServer;
 beforeAll(async () => {
-  const settings = { STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms" };
   const services = [agent, plain, manual.chat, manual.shop, manual.reports];
-  server = await TestServer.start({ ...SERVICES, services, settings });
+  server = await TestServer.start({ ...SERVICES, services });
 });
 afterAll(() => server.stop());
 
@@ -145,6 +144,14 @@ describe("a step with a limit", () => {
 
     const refused = expect.stringContaining("cannot be recorded");
     expect(results).toEqual([refused, refused, "4", refused]);
+  });
+
+  test("does not run without its limit if that is undefined", async () => {
+    const message = await play("unset", (context) =>
+      context.step("ask", () => "ran", { limit: undefined as never }).catch(String),
+    );
+
+    expect(message).toContain("A step has no value for limit");
   });
 
   test("counts a key with a slash as one key", async () => {
