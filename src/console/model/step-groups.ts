@@ -17,8 +17,6 @@ import { joinSteps, partsOf, replaceParts, stepsBetween } from "./step-parts.ts"
 const WORK = new Set(
   "run,call,sleep,attach to,promise,signal,stream,draft,approval,callback".split(","),
 );
-/** The way in which the library wraps the result of a streamed step. */
-const WRAPPER = /^\{"result": ?|, ?"draft": ?"\d*(?:".*)?$/g;
 
 /**
  * Returns the rows of a journal, or of a part of it.
@@ -93,8 +91,7 @@ function draftGroupOf({ first, last }: Span, lead: Step | undefined): Step {
     };
   }
   const { result } = lead;
-  const isWrapped = result?.text.startsWith('{"result":') && lead.builtIn?.is === "draft";
-  const text = isWrapped ? result?.text.replaceAll(WRAPPER, "") : undefined;
+  const text = lead.builtIn?.is === "draft" ? lead.builtIn.result : null;
   return { ...group, kind: "stream", ...(result && text && { result: { ...result, text } }) };
 }
 

@@ -42,8 +42,11 @@ export type BuiltInStepView =
   | AcquireView
   | { readonly is: "release"; readonly permit: string; readonly used: AmountsView }
   | LinkView
-  /** A `run` step whose result names the draft of a stream. */
-  | { readonly is: "draft"; readonly draft: string }
+  /**
+   * A `run` step whose result names the draft of a stream. `result` is the start of the value that
+   * the libraries record beside the draft, or null if the step's result has another form.
+   */
+  | { readonly is: "draft"; readonly draft: string; readonly result: string | null }
   | { readonly is: "commit"; readonly draft: string; readonly messages: number | null };
 
 export interface BuiltInStepColumns {

@@ -6,6 +6,7 @@
 import type { AmountsView, BuiltInStepView, LinkView } from "#core/api-types/built-in-steps";
 import type { Step } from "#core/journal/index";
 import { LIMITS_SERVICE, LINKS_SERVICE, STREAMS_SERVICE } from "#core/model/index";
+import { payloadPreviewOf } from "./payload-preview.ts";
 
 type Members = Readonly<Record<string, unknown>>;
 
@@ -13,7 +14,9 @@ type Members = Readonly<Record<string, unknown>>;
 const PAYLOAD_BYTES_MAX = 8 * 1024;
 /** The id of a draft is looked for in this many bytes at the end of a step's result. */
 const DRAFT_BYTES = 80;
-const DRAFT = /"draft": ?"(\d{1,16})"/;
+const DRAFT = /(?:, ?)?"draft": ?"(\d{1,16})"/;
+/** The libraries record `{"result": …, "draft": …, "messages": …}` for a streamed step. */
+const RESULT_START = /^\{"result": ?/;
 const CLOSING_BRACE = 0x7d;
 const decoder = new TextDecoder();
 
@@ -41,6 +44,7 @@ export function builtInViewOf({ called, input }: Step): BuiltInStepView | undefi
 export function withBuiltInResult(
   view: BuiltInStepView | undefined,
   { kind, result }: Step,
+  previewBytes: number,
 ): BuiltInStepView | undefined {
   if (result === undefined) return view;
   if (view?.is === "acquire") return { ...view, permit: textOf(parse(result)) };
@@ -48,8 +52,18 @@ export function withBuiltInResult(
     return { ...view, expires_at: textOf(membersOf(parse(result))["expires_at"]) };
   }
   if (kind !== "run" || result.at(-1) !== CLOSING_BRACE) return view;
-  const [, draft] = DRAFT.exec(decoder.decode(result.subarray(-DRAFT_BYTES))) ?? [];
-  return draft === undefined ? undefined : { is: "draft", draft };
+  return draftViewOf(result, previewBytes);
+}
+
+/** Reads only both ends of the result, which may have megabytes. */
+function draftViewOf(recorded: Uint8Array, previewBytes: number): BuiltInStepView | undefined {
+  const end = Buffer.from(recorded.subarray(-DRAFT_BYTES)).toString("latin1");
+  const found = DRAFT.exec(end);
+  if (found === null) return undefined;
+  const { 1: draft = "", index } = found;
+  const [start] = RESULT_START.exec(decoder.decode(recorded.subarray(0, DRAFT_BYTES))) ?? [];
+  const value = start && recorded.subarray(start.length, index - end.length);
+  return { is: "draft", draft, result: value ? payloadPreviewOf(value, previewBytes).text : null };
 }
 
 function linkViewOf(action: LinkView["action"], members: Members): LinkView | undefined {

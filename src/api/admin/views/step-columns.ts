@@ -54,7 +54,7 @@ export class StepPreviewer {
       message: shortenText(hideSignedTokens(step.failure.message), MESSAGE_LENGTH_MAX),
     };
     const result = cellOf(step.result, this.#previewBytes);
-    const builtIn = withBuiltInResult(known.builtIn, step);
+    const builtIn = withBuiltInResult(known.builtIn, step, this.#previewBytes);
     return { ...step, input: known.input, result, failure, builtIn };
   }
 }
