@@ -2,8 +2,9 @@
  * The types of the stream API for handlers. The SDK's types are declared structurally, not
  * imported.
  */
+import type { Operation } from "./operation.ts";
 
-interface Serde<T> {
+export interface Serde<T> {
   readonly contentType?: string;
   serialize(value: T): Uint8Array;
   deserialize(bytes: Uint8Array): T;
@@ -22,6 +23,9 @@ export interface StepRetries {
   readonly maxRetryInterval?: Duration;
   readonly retryIntervalFactor?: number;
 }
+
+/** Runs an action as a step, with the retries that the step has. */
+export type RunStep = <T>(name: string, action: () => Promise<T>, serde: Serde<T>) => Operation<T>;
 
 /** The part of a handler's context that streams use. Every context of the SDK has it. */
 export interface StreamContext {

@@ -3,7 +3,7 @@ import { DraftWriter, FinalRefusal } from "./draft-writer.ts";
 import { findIngressUrl } from "./ingress-url.ts";
 import { JSON_SERDE, JSON_SERDES } from "./json-serde.ts";
 import { type Operation, wait } from "./operation.ts";
-import type { Draft, StreamContext, StreamedStepOptions } from "./stream-types.ts";
+import type { Draft, RunStep, StreamContext } from "./stream-types.ts";
 
 /** The journaled result of a streamed step. */
 type Written<T> =
@@ -20,6 +20,7 @@ export interface StreamedStep<Message, T> {
   readonly url?: string | undefined;
   readonly name: string;
   action(draft: Draft<Message>): Promise<T>;
+  readonly run: RunStep;
 }
 
 /** Describes a call of the built-in service `stet.streams`, for the SDK's `genericCall`. */
@@ -30,7 +31,7 @@ export function streamCall(stream: string, method: string, parameter: object = {
 /** Opens the stream's writer, runs the step, and commits its draft or abandons it. */
 export function* streamedStep<Message, T>(
   step: StreamedStep<Message, T>,
-  { reset, keep, ...retries }: StreamedStepOptions,
+  { reset, keep }: { readonly reset: object | undefined; readonly keep: boolean | undefined },
 ): Operation<T> {
   const { context, stream, name } = step;
   const call = <Result>(method: string, parameter?: object) =>
@@ -45,9 +46,7 @@ export function* streamedStep<Message, T>(
     throw error;
   }
   const { signal, abort } = stepSignal(context);
-  const options = { ...retries, serde: JSON_SERDE };
-  const write = () =>
-    wait(context.run<Written<T>>(name, () => writeDraft(step, begin, signal), options));
+  const write = () => step.run<Written<T>>(name, () => writeDraft(step, begin, signal), JSON_SERDE);
   let written: Written<T>;
   try {
     written = yield* write();

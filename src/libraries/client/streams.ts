@@ -1,6 +1,6 @@
 /** Implements `streamOf`: a handler's calls of the built-in service `stet.streams`. */
-import { runAlone } from "./operation.ts";
-import type { HandlerStream, StreamContext, StreamOptions } from "./stream-types.ts";
+import { runAlone, wait } from "./operation.ts";
+import type { HandlerStream, RunStep, StreamContext, StreamOptions } from "./stream-types.ts";
 import { streamCall, streamedStep } from "./streamed-step.ts";
 
 /** The name of the streamed step that each context is running. */
@@ -18,7 +18,7 @@ export function streamOf<Message = unknown>(
   const call = <T>(method: string, parameter?: object) =>
     context.genericCall<object, T>(streamCall(stream, method, parameter));
   return {
-    run: async (name, action, options = {}) => {
+    run: async (name, action, { reset, keep, ...retries } = {}) => {
       // The SDK would fail the attempt with an error that does not say why.
       const other = running.get(context);
       if (other !== undefined) {
@@ -26,8 +26,11 @@ export function streamOf<Message = unknown>(
         throw new TypeError(`The streamed step "${name}" cannot run beside "${other}": ${advice}`);
       }
       running.set(context, name);
+      const run: RunStep = (step, write, serde) =>
+        wait(context.run(step, write, { ...retries, serde }));
       try {
-        return await runAlone(streamedStep({ context, stream, url, name, action }, options));
+        const step = { context, stream, url, name, action, run };
+        return await runAlone(streamedStep(step, { reset, keep }));
       } finally {
         running.delete(context);
       }

@@ -2,12 +2,13 @@
 import type * as restate from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
+import type { RunStep } from "#libraries/client/stream-types";
 import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
 import { readBudget } from "./permits.ts";
 import { Scheduler } from "./scheduler.ts";
-import { limitedStep, plainStep, type StepOptions, type StepRun } from "./steps.ts";
+import { limitedStep, type PlainStep, plainStep, type StepOptions, type StepRun } from "./steps.ts";
 import { openStream, type Stream } from "./streams.ts";
 
 /**
@@ -100,10 +101,9 @@ function createFeatures(
 ): Features<string | undefined> {
   return {
     tenant: context.request().scope,
-    step(name, action, given) {
-      const { serde, ...options }: { serde?: unknown } = given ?? {};
-      const create = (retries: object) =>
-        plainStep(context, name, action, { ...retries, serde } as object);
+    step<T>(name: string, action: PlainStep<T>["action"], given?: object) {
+      const { serde, ...options }: { serde?: restate.Serde<T> } = given ?? {};
+      const create = (run: RunStep) => plainStep(context, { name, action, serde }, run);
       return scheduler.schedule(limitedStep(context, options, create));
     },
     stream: (name) => openStream(context, scheduler, name),

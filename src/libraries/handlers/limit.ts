@@ -107,14 +107,14 @@ const BUDGET_PERIODS = { hour: "1h", day: "1d", month: "1mo" } as const;
 interface Declaration {
   readonly rules: readonly object[];
   readonly hasSettings: boolean;
+  /** The units of all declarations of the name, by which Stet notices a rule in another unit. */
+  units: readonly string[];
   /** Whether a service has these rules in its metadata. */
   isPublished: boolean;
 }
 
 /** The limits of this process, by name. */
 const declared = new Map<string, Declaration>();
-/** The units of all declarations of each name, by which Stet notices a rule in another unit. */
-const declaredUnits = new Map<string, ReadonlySet<string>>();
 
 /**
  * Declares a limit for the whole cluster. Services that are defined afterwards carry its rules to
@@ -137,11 +137,10 @@ export function limit(name: string, given: object = {}): Limit {
     ...(depth === 1 && each !== undefined && { scoped: true }),
     ...fields,
   }));
-  declare(name, { rules, hasSettings, isPublished: false });
   const amounts = levels.flatMap(({ rate, budget }) => [...listOf(rate), ...listOf(budget)]);
   const used = amounts.flatMap((amount) => (typeof amount === "string" ? [] : Object.keys(amount)));
   const units = [...new Set([...named, ...used])].filter((it) => it !== "per" && it !== "calls");
-  declaredUnits.set(name, new Set([...(declaredUnits.get(name) ?? []), ...units]));
+  declare(name, { rules, hasSettings, units, isPublished: false });
   return {
     name,
     units,
@@ -157,25 +156,22 @@ export function limit(name: string, given: object = {}): Limit {
 /** A limit may be declared anew once services carry it. It never loses its settings. */
 function declare(name: string, next: Declaration): void {
   const earlier = declared.get(name);
+  const units = [...new Set([...(earlier?.units ?? []), ...next.units])];
   if (earlier?.hasSettings === true) {
+    earlier.units = units;
     if (!next.hasSettings || JSON.stringify(next.rules) === JSON.stringify(earlier.rules)) return;
     if (!earlier.isPublished) {
       throw new TypeError(`The limit ${name} is declared twice. Declare it once, and import it`);
     }
   }
-  declared.set(name, next);
+  declared.set(name, { ...next, units });
 }
 
 /** Returns the value of `stet.rules`: the rules of all limits that are declared so far. */
 export function publishRules(): string | undefined {
   for (const each of declared.values()) each.isPublished = true;
-  const rules = [...declared].flatMap(
-    ([
-      name,
-      {
-        rules: [first, ...others],
-      },
-    ]) => [{ ...first, units: [...(declaredUnits.get(name) ?? [])] }, ...others],
+  const rules = [...declared.values()].flatMap(({ rules, units }) =>
+    rules.with(0, { ...rules[0], units }),
   );
   return rules.length === 0 ? undefined : JSON.stringify(rules);
 }

@@ -42,14 +42,22 @@ export interface PermitOptions<T, Unit extends string> {
   readonly maxWait?: Duration;
 }
 
-/** Runs a step under its limit, if it has one. */
-export function* withPermit<T>(
-  context: Context,
-  { limit, cost, used, priority, maxWait }: PermitOptions<T, string>,
-  step: Operation<T>,
-): Operation<T> {
+/** The permit of one step, which takes it anew for each recorded retry. */
+export interface Permit<T = never> {
+  acquire(): Operation<void>;
+  /** Gives the permit back, if the step has it. It keeps its cost. */
+  release(): void;
+  /** Gives it back with what the step's result has used. */
+  settle(result: T): void;
+  /** Gives it back with nothing used. */
+  refund(): void;
+}
+
+/** Returns the permit that a step's options ask for. Without a limit, it does nothing. */
+export function permitOf<T>(context: Context, options: PermitOptions<T, string>): Permit<T> {
+  const { limit, cost, used, priority, maxWait } = options;
   if (limit === undefined) {
-    if ((cost ?? used ?? priority ?? maxWait) === undefined) return yield* step;
+    if ((cost ?? used ?? priority ?? maxWait) === undefined) return NO_PERMIT;
     throw new TypeError("cost, used, priority and maxWait need the option limit");
   }
   requireUnits(limit, cost ?? {}, "cost");
@@ -61,21 +69,27 @@ export function* withPermit<T>(
     free_on_backoff: true,
   };
   let permit: unknown;
-  try {
-    permit = yield* wait(context.genericCall({ ...LIMITS, method: "acquire", parameter }));
-  } catch (error) {
-    if (!(error instanceof TerminalError) || error.code !== 429) throw error;
-    throw new LimitError(error, context.request().scope);
-  }
-  let amounts: object | undefined;
-  try {
-    const result = yield* step;
-    amounts = used && readUsed(context, limit, () => used(result));
-    return result;
-  } finally {
+  const release = (amounts?: object): void => {
+    if (permit === undefined) return;
     context.genericSend({ ...LIMITS, method: "release", parameter: { permit, used: amounts } });
-  }
+    permit = undefined;
+  };
+  return {
+    *acquire() {
+      try {
+        permit = yield* wait(context.genericCall({ ...LIMITS, method: "acquire", parameter }));
+      } catch (error) {
+        if (!(error instanceof TerminalError) || error.code !== 429) throw error;
+        throw new LimitError(error, context.request().scope);
+      }
+    },
+    release: () => release(),
+    settle: (result) => release(used && readUsed(context, limit, () => used(result))),
+    refund: () => release(Object.fromEntries(limit.units.map((unit) => [unit, 0]))),
+  };
 }
+
+const NO_PERMIT: Permit<unknown> = { *acquire() {}, release() {}, settle() {}, refund() {} };
 
 /**
  * An amount that cannot be read becomes null. The permit then keeps its cost, and Stet reports

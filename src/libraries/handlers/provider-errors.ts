@@ -7,6 +7,8 @@ export const PROVIDER_BUSY = "PROVIDER_BUSY";
 const CAUSES_MAX = 8;
 const MESSAGE_CHARACTERS_MAX = 300;
 
+export class ProviderBusyError extends RetryableError {}
+
 interface ProviderError {
   readonly message?: unknown;
   readonly status?: unknown;
@@ -30,7 +32,7 @@ export function backingOff<Argument, T>(action: (argument: Argument) => T | Prom
       const delay = ms === undefined ? "" : ` retry-after-ms=${ms}`;
       const detail = String(refusal.message ?? "").slice(0, MESSAGE_CHARACTERS_MAX);
       const message = `${PROVIDER_BUSY}: the provider has answered 429${delay} (${detail})`;
-      throw new RetryableError(message, { cause: error, ...(ms && { retryAfter: ms }) });
+      throw new ProviderBusyError(message, { cause: error, ...(ms && { retryAfter: ms }) });
     }
   };
 }

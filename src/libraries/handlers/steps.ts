@@ -1,19 +1,19 @@
 /** Steps that may have a limit, and that back off when their provider is busy. */
 import {
   type Context,
-  type RunOptions,
   type Serde,
   serde as serdes,
   TerminalError,
 } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
-import { type Operation, wait } from "#libraries/client/operation";
-import type { StepRetries } from "#libraries/client/stream-types";
+import type { Operation } from "#libraries/client/operation";
+import type { RunStep, StepRetries } from "#libraries/client/stream-types";
 import { stepSignal } from "#libraries/client/streamed-step";
 import { refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
 import type { CostIsFor } from "./metadata.ts";
-import { type PermitOptions, withPermit } from "./permits.ts";
+import { type PermitOptions, permitOf } from "./permits.ts";
 import { backingOff } from "./provider-errors.ts";
+import { runnerOf } from "./retries.ts";
 
 export type StepOptions<T, Unit extends string> = PermitOptions<T, Unit> &
   StepRetries &
@@ -24,36 +24,56 @@ export interface StepRun {
   readonly signal: AbortSignal;
 }
 
-/** Runs the operation that `create` makes from the retry options, under the limit of the others. */
+/** Runs the operation that `create` makes, with the limit and the retries of the options. */
 export function* limitedStep<T>(
   context: Context,
   options: PermitOptions<T, string> & StepRetries,
-  create: (retries: StepRetries) => Operation<T>,
+  create: (run: RunStep) => Operation<T>,
 ): Operation<T> {
   const { limit, cost, used, priority, maxWait, ...retries } = options;
   const { maxRetryAttempts, maxRetryDuration, initialRetryInterval, ...rest } = retries;
   const { maxRetryInterval, retryIntervalFactor, ...others } = rest;
   refuseUnknown(others, "A step");
   refuseUndefinedLimits(options, "A step");
-  return yield* withPermit(context, options, create(retries));
+  const permit = permitOf<T>(context, options);
+  try {
+    yield* permit.acquire();
+    const result = yield* create(runnerOf(context, retries, permit));
+    permit.settle(result);
+    return result;
+  } finally {
+    permit.release();
+  }
+}
+
+export interface PlainStep<T> {
+  readonly name: string;
+  action(run: StepRun): T | Promise<T>;
+  readonly serde: Serde<T> | undefined;
 }
 
 export function* plainStep<T>(
   context: Context,
-  name: string,
-  action: (run: StepRun) => T | Promise<T>,
-  { serde = serdes.json as Serde<T>, ...retries }: RunOptions<T>,
+  { name, action, serde = serdes.json as Serde<T> }: PlainStep<T>,
+  run: RunStep,
 ): Operation<T> {
   const { signal, abort } = stepSignal(context);
+  let decoded: { readonly value: T } | undefined;
+  const encode = (result: T) => {
+    const bytes = serde.serialize(result);
+    // A result that cannot be read again would fail each replay.
+    decoded = { value: serde.deserialize(bytes) };
+    return bytes;
+  };
   // After a cancellation, a client's own abort error would fail the whole attempt.
-  const run = () =>
+  const perform = () =>
     backingOff(action)({ signal }).then(
-      (result) => serializeResult(name, result, serde),
+      (result) => encodeResult(name, () => encode(result)),
       (error: unknown) => Promise.reject(signal.aborted ? signal.reason : error),
     );
   try {
-    const options = { ...retries, serde: serdes.binary };
-    return serde.deserialize(yield* wait(context.run<Uint8Array>(name, run, options)));
+    const bytes = yield* run<Uint8Array>(name, perform, serdes.binary);
+    return decoded === undefined ? serde.deserialize(bytes) : decoded.value;
   } catch (error) {
     abort(error);
     throw error;
@@ -61,16 +81,13 @@ export function* plainStep<T>(
 }
 
 /**
- * The SDK would retry a result that it cannot write without any bound, and pay for each run. One
- * that it cannot read again would fail each replay.
+ * The SDK would retry a result that it cannot write without any bound, and pay for each run.
  *
- * @throws TerminalError if the serde cannot write the result, or refuses to read it
+ * @throws TerminalError if `encode` throws
  */
-export function serializeResult<T>(name: string, result: T, serde: Serde<T>) {
+export function encodeResult(name: string, encode: () => Uint8Array): Uint8Array {
   try {
-    const bytes = serde.serialize(result);
-    serde.deserialize(bytes);
-    return bytes;
+    return encode();
   } catch (error) {
     const problem = `The result of the step "${name}" cannot be recorded: ${errorMessage(error)}`;
     throw new TerminalError(problem);

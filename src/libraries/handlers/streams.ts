@@ -1,5 +1,10 @@
 /** A handler's access to a stream. */
-import type { Context, Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
+import {
+  type Context,
+  type Duration,
+  type RestatePromise,
+  TerminalError,
+} from "@restatedev/restate-sdk/fetch";
 import { JSON_SERDE } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import type {
@@ -12,7 +17,7 @@ import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { printDuration, refuseUnknown } from "./checks.ts";
 import { backingOff } from "./provider-errors.ts";
 import type { Scheduler } from "./scheduler.ts";
-import { limitedStep, type StepOptions, serializeResult } from "./steps.ts";
+import { encodeResult, limitedStep, type StepOptions } from "./steps.ts";
 
 type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
 
@@ -63,9 +68,10 @@ export interface Stream<Message> {
   share(options?: ShareOptions): Promise<SharedStream<Message>>;
   /**
    * Returns all messages so far, or those after an offset, without those of failed runs. They
-   * become part of the journal.
+   * become part of the journal. With `orNone`, a stream that is gone or no longer has the offset
+   * gives none instead of an error.
    */
-  messages(offset?: string): Promise<Message[]>;
+  messages(offset?: string, options?: { readonly orNone?: boolean }): Promise<Message[]>;
   /**
    * Returns a page of the messages after an offset, or from the start, and waits if there are none.
    * This is a promise of the SDK, so that it can have a timeout.
@@ -91,13 +97,13 @@ export function openStream<Message>(
       const { keep, reset, ...options }: DraftOptions = given ?? {};
       const write = async (draft: Draft<Message>) => {
         const result = await backingOff(action)(draft);
-        serializeResult(name, [result], JSON_SERDE);
+        encodeResult(name, () => JSON_SERDE.serialize([result]));
         return result;
       };
       const step = { context, stream, name, action: write };
-      const draft = { ...(keep && { keep }), ...(reset && { reset }) };
+      const draft = { keep: keep || undefined, reset };
       return scheduler.schedule(
-        limitedStep(context, options, (retries) => streamedStep(step, { ...retries, ...draft })),
+        limitedStep(context, options, (run) => streamedStep({ ...step, run }, draft)),
       );
     },
     append: (...messages) => tracked("append", messages),
@@ -120,11 +126,24 @@ export function openStream<Message>(
       });
       return scheduler.track(shared);
     },
-    messages: (offset) => scheduler.schedule(readAll<Message>(context, stream, offset)),
+    messages(offset, { orNone, ...others } = {}) {
+      refuseUnknown(others, "stream.messages");
+      const all = readAll<Message>(context, stream, offset);
+      return scheduler.schedule(orNone === true ? noneIfGone(all) : all);
+    },
     read: (offset) => call("read", { offset }),
     close: () => tracked("close"),
     delete: () => tracked("delete"),
   };
+}
+
+function* noneIfGone<Message>(read: Operation<Message[]>): Operation<Message[]> {
+  try {
+    return yield* read;
+  } catch (error) {
+    if (error instanceof TerminalError && [404, 410].includes(error.code)) return [];
+    throw error;
+  }
 }
 
 function* readAll<Message>(

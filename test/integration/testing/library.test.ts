@@ -167,7 +167,7 @@ describe("a step with a limit", () => {
     });
   });
 
-  test("holds all tenants back for as long as a provider's 429 asks", async () => {
+  test.each([{}, { maxRetryAttempts: 2 }])("holds all back for a 429, with %j", async (retries) => {
     const startsMs: number[] = [];
     const busy = Object.assign(new Error("slow down"), {
       status: 429,
@@ -177,7 +177,7 @@ describe("a step with a limit", () => {
       context.step(
         "ask",
         () => (startsMs.push(Date.now()) === 1 ? Promise.reject(busy) : undefined),
-        { limit: single },
+        { limit: single, ...retries },
       );
     const first = play("busy-1", ask);
     await expect.poll(() => startsMs.length, WAIT).toBe(1);
@@ -189,6 +189,71 @@ describe("a step with a limit", () => {
 
     const [refusedMs = 0, ...others] = startsMs;
     expect(others.map((ms) => ms - refusedMs >= 600_000)).toEqual([true, true]);
+  });
+});
+
+describe("a step with maxRetryAttempts", () => {
+  const fail = () => Promise.reject(new Error("down"));
+
+  test("runs that often beside other steps, which run once", async () => {
+    let [failed, others] = [0, 0];
+    const other = () => sleep(20, ++others);
+
+    const [end] = (await play("counts", async (context) => {
+      const bounded = { maxRetryAttempts: 2, initialRetryInterval: 1 };
+      const ends = await Promise.allSettled([
+        context.step("fails", () => sleep(30, ++failed).then(fail), bounded),
+        ...[1, 2, 3, 4, 5].map((n) => context.step(`other ${n}`, other, { limit: single })),
+      ]);
+      return ends.map((it) => it.status === "rejected" && [it.reason.message, it.reason.metadata]);
+    })) as unknown[];
+
+    expect([end, failed, others]).toEqual([[expect.stringContaining("down"), {}], 2, 5]);
+  });
+
+  test("is refused a retry that its budget cannot pay for, and keeps its last run's text", async () => {
+    let runs = 0;
+    const write = ({ append }: stet.Draft<string>) =>
+      append(`run ${++runs}`) ?? sleep(30).then(fail);
+
+    const result = await play("poor", async (context) => {
+      const stream = context.stream("answer");
+      const options = { ...paid, maxRetryAttempts: 5, keep: true };
+      const refusal = await stream.run("ask", write, options).catch((error) => error);
+      return [refusal.name, refusal.budget.left, await stream.messages()];
+    });
+
+    expect(result).toEqual(["LimitError", 200, ["run 2"]]);
+  });
+
+  test("ends at its maxRetryDuration", async () => {
+    let runs = 0;
+    const options = { maxRetryAttempts: 9, maxRetryDuration: { minutes: 90 } };
+    const failSlowly = () => {
+      runs++;
+      throw new restate.RetryableError("later", { retryAfter: { hours: 1 } });
+    };
+    const result = play("slow", (context) =>
+      context.step("ask", failSlowly, options).catch(String),
+    );
+    await expect.poll(() => runs, WAIT).toBe(1);
+
+    await server.time.advance("5h");
+
+    expect([await result, runs]).toEqual([expect.stringContaining("later"), 3]);
+  });
+
+  test("neither pays nor counts a provider's 429", async () => {
+    let runs = 0;
+    const busy = { status: 429, headers: { "retry-after-ms": "1" } };
+    const ask = () => (++runs < 4 ? Promise.reject(busy) : "answer");
+
+    const result = await play("refunded", async (context) => [
+      await context.step("ask", ask, { ...paid, maxRetryAttempts: 1 }),
+      (await context.budget(model, "tokens"))?.left,
+    ]);
+
+    expect(result).toEqual(["answer", 600]);
   });
 });
 
@@ -370,10 +435,13 @@ test("a stream gives the messages after an offset", async () => {
     const { offset } = await stream.append("old");
     const none = await stream.messages(offset);
     await stream.append("new");
-    return [none, await stream.messages(offset)];
+    const added = await stream.messages(offset);
+    await stream.delete();
+    const code = await stream.messages(offset).catch((error) => error.code);
+    return [none, added, code, await stream.messages(offset, { orNone: true })];
   });
 
-  expect(messages).toEqual([[], ["new"]]);
+  expect(messages).toEqual([[], ["new"], 404, []]);
 });
 
 test("a page follows a stream past its token's expiry, until it is deleted", async () => {

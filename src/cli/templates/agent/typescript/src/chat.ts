@@ -1,5 +1,5 @@
 // The agent. Each conversation is an object of a tenant, with one stream that its pages follow.
-import { CancelledError, type InvocationId, rpc, TerminalError } from "@restatedev/restate-sdk";
+import { CancelledError, type InvocationId, TerminalError } from "@restatedev/restate-sdk";
 import * as stet from "stet-library";
 import { askModel, estimateTokens, type Message } from "./model.ts";
 
@@ -70,8 +70,6 @@ export const chat = stet.object({
       // queued before the last turn's `tidy`, it ends that turn itself.
       self.tidy();
       await endTurn(context, { outcome: "stopped" });
-      // A retry that the budget cannot pay for would wait until next month.
-      self.stop(id, rpc.sendOpts({ delay: { minutes: 5 } }));
 
       const events = eventsOf(context);
       const { offset } = await events.create({ ttl: { days: 31 }, maxBytes: 2_000_000 });
@@ -156,17 +154,12 @@ async function endTurn(context: stet.ObjectContext<State>, ending: Ending): Prom
   const turn = await context.get("turn");
   if (turn === null) return;
   const history = (await context.get("history")) ?? [];
-  const events = await eventsOf(context).messages(turn.offset).catch(noneIfDeleted);
+  const events = await eventsOf(context).messages(turn.offset, { orNone: true });
   const content = events.map((event) => (event.type === "text" ? event.text : "")).join("");
   // Nothing is awaited until the end is appended, so a late stop cannot end the turn twice.
   if (content !== "") context.set("history", [...history, { role: "assistant", content }]);
   context.clear("turn");
   await eventsOf(context).append({ type: "end", id: turn.id, ...ending });
-}
-
-function noneIfDeleted(error: unknown): ChatEvent[] {
-  if (error instanceof TerminalError && [404, 410].includes(error.code)) return [];
-  throw error;
 }
 
 async function remember(context: stet.ObjectContext<State>, message: Message): Promise<Message[]> {

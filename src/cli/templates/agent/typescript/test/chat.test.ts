@@ -138,15 +138,12 @@ test("a question can be stopped while it waits for its turn", async () => {
   assert.deepEqual([event.outcome, text], ["stopped", ""]);
 });
 
-test("a retry that the budget cannot pay for is stopped after five minutes", async () => {
+test("a retry that the budget cannot pay for is refused", async () => {
   const { call, until } = open("poor");
   await server.setRules({ "model/poor": { budgets: ["1000tokens/1mo"], when_spent: "refuse" } });
   await call.ask("Please fail");
-  await until("start");
 
-  await server.advance({ minutes: 6 });
-
-  assert.equal((await until("end")).event.outcome, "stopped");
+  assert.equal((await until("end")).event.outcome, "refused");
 });
 
 test("a very long question is refused", async () => {

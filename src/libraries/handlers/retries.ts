@@ -1,0 +1,91 @@
+/** Retries a step that has `maxRetryAttempts`, with each failure in the journal. */
+import {
+  type Context,
+  type Duration,
+  PauseError,
+  RetryableError,
+  TerminalError,
+} from "@restatedev/restate-sdk/fetch";
+import { errorMessage } from "#base/error-message";
+import { type Operation, wait } from "#libraries/client/operation";
+import type { RunStep, Serde, StepRetries } from "#libraries/client/stream-types";
+import { durationMs } from "./checks.ts";
+import type { Permit } from "./permits.ts";
+import { ProviderBusyError } from "./provider-errors.ts";
+
+/** This many of a provider's refusals use up no attempt, as in Stet's own retries. */
+const FREE_REFUSALS_MAX = 20;
+/** The metadata of a recorded failure that is retried. Its value is a `Progress` as JSON. */
+const RETRY_KEY = "stet-retry";
+
+/** What the runs of a step have come to after a failure. */
+interface Progress {
+  readonly failures: number;
+  readonly refusals: number;
+  /** The time at which the first run began. */
+  readonly sinceMs: number;
+  readonly delayMs: number;
+}
+
+/**
+ * The SDK retries a step by ending the attempt. That repeats the steps beside it, its count of
+ * attempts starts anew when they advance, and no budget can refuse the retry. So a step with a
+ * bounded number of attempts records each failure, sleeps, and asks for a new permit.
+ */
+export function runnerOf(context: Context, retries: StepRetries, permit: Permit): RunStep {
+  return function* run<T>(name: string, action: () => Promise<T>, serde: Serde<T>): Operation<T> {
+    if (retries.maxRetryAttempts === undefined) {
+      return yield* wait(context.run(name, action, { ...retries, serde }));
+    }
+    for (let before: Progress | undefined; ; ) {
+      const once = recordingFailures(action, retries, before);
+      try {
+        return yield* wait(context.run(name, once, { maxRetryAttempts: 1, serde }));
+      } catch (error) {
+        const text = error instanceof TerminalError ? error.metadata?.[RETRY_KEY] : undefined;
+        if (text === undefined) throw error;
+        const after: Progress = JSON.parse(text);
+        if (after.refusals > (before?.refusals ?? 0)) permit.refund();
+        else permit.release();
+        before = after;
+      }
+      yield* wait(context.sleep(before.delayMs, `${name}: retry`));
+      yield* permit.acquire();
+    }
+  };
+}
+
+/** The last failure stays as it is, since the SDK makes it terminal. */
+function recordingFailures<T>(action: () => Promise<T>, retries: StepRetries, before?: Progress) {
+  return async (): Promise<T> => {
+    const progress = before ?? { failures: 0, refusals: 0, sinceMs: Date.now(), delayMs: 0 };
+    try {
+      return await action();
+    } catch (error) {
+      if (error instanceof TerminalError || error instanceof PauseError) throw error;
+      const after = planRetry(error, retries, progress);
+      if (after === undefined) throw error;
+      const metadata = { [RETRY_KEY]: JSON.stringify(after) };
+      throw new TerminalError(errorMessage(error), { metadata });
+    }
+  };
+}
+
+/** Returns undefined if no retry is left. The defaults are those of the SDK's `run`. */
+function planRetry(error: unknown, retries: StepRetries, before: Progress): Progress | undefined {
+  const { maxRetryAttempts = 1, maxRetryDuration = Infinity, retryIntervalFactor = 2 } = retries;
+  const { initialRetryInterval = 50, maxRetryInterval = 10_000 } = retries;
+  const { failures, refusals, sinceMs } = before;
+  const isFree = error instanceof ProviderBusyError && refusals < FREE_REFUSALS_MAX;
+  const hasAttempts = isFree || failures + 1 < maxRetryAttempts;
+  if (!hasAttempts || Date.now() - sinceMs >= msOf(maxRetryDuration)) return undefined;
+  const grownMs = msOf(initialRetryInterval) * retryIntervalFactor ** (failures + refusals);
+  const asked = error instanceof RetryableError ? error.retryAfter : undefined;
+  const delayMs = asked === undefined ? Math.min(grownMs, msOf(maxRetryInterval)) : msOf(asked);
+  const counts = isFree ? { refusals: refusals + 1 } : { failures: failures + 1 };
+  return { ...before, ...counts, delayMs: Math.ceil(delayMs) };
+}
+
+function msOf(duration: Duration | number): number {
+  return typeof duration === "number" ? duration : durationMs(duration);
+}
