@@ -10,7 +10,7 @@ import { decodeValue, type Handler, SimAttempt } from "./sim-attempt.ts";
 import { BANK_HANDLERS, MOVES, type Moves, type Transfer } from "./sim-bank.ts";
 import { type SimCall, SimCaller } from "./sim-caller.ts";
 import { SimCluster } from "./sim-cluster.ts";
-import { type Receiver, SimDeployment } from "./sim-deployment.ts";
+import { type Endpoint, type Receiver, SimDeployment } from "./sim-deployment.ts";
 import { manifestOf } from "./sim-handlers.ts";
 import type { SimKafka } from "./sim-kafka.ts";
 import { SimLedger } from "./sim-ledger.ts";
@@ -33,6 +33,7 @@ export interface BankOptions {
   readonly world?: SimWorld;
   readonly kafka?: SimKafka;
   readonly receiver?: Receiver;
+  readonly endpoint?: Endpoint;
   /** In place of those of the bank. */
   readonly handlers?: ReadonlyMap<string, Handler>;
   /** Entries of the manifest, beside those of the bank. */
@@ -102,6 +103,7 @@ export class BackedUpBank {
       return new SimAttempt(itself, connection, { ledger, handlers });
     });
     deployment.receiver = options.receiver;
+    deployment.endpoint = options.endpoint;
     this.snapshots = { destination: undefined, restoreFrom: "memory", ...restore };
     const archive = {
       store,

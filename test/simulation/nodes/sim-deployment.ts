@@ -52,6 +52,13 @@ export interface Receiver {
   open(process: SimProcess, request: TransportRequest, handlers: StreamHandlers): RequestStream;
 }
 
+/** Further services below a path, which are registered as a deployment of their own. */
+export interface Endpoint {
+  readonly path: string;
+  readonly manifest: Uint8Array;
+  start(deployment: SimDeployment): StartHandler;
+}
+
 /** Milliseconds until the end of a connection is noticed, at most. */
 const NOTICED_MS = 1_500;
 const MANIFEST_HEADERS = new Map([
@@ -67,9 +74,9 @@ export class SimDeployment {
   attemptCount = 0;
   /** Gets the requests to its path. */
   receiver: Receiver | undefined;
-  /** What it answers to discovery. */
-  readonly #manifest: Uint8Array;
-  readonly #start: (deployment: SimDeployment) => StartHandler;
+  /** Gets the requests below its path. */
+  endpoint: Endpoint | undefined;
+  readonly #usual: Endpoint;
   readonly #streams = new Map<SimProcess, Set<SimStream>>();
 
   constructor(
@@ -79,8 +86,11 @@ export class SimDeployment {
   ) {
     this.world = world;
     this.random = world.random.fork();
-    this.#manifest = new TextEncoder().encode(JSON.stringify(manifest));
-    this.#start = start;
+    this.#usual = {
+      path: "/",
+      manifest: new TextEncoder().encode(JSON.stringify(manifest)),
+      start,
+    };
   }
 
   /** Transport of a run of a node. */
@@ -89,14 +99,17 @@ export class SimDeployment {
     this.#streams.set(process, streams);
     return {
       open: (request, handlers) => {
-        if (request.path.endsWith(DISCOVERY_PATH)) return this.#describe(process, handlers);
+        const { endpoint = this.#usual } = this;
+        const { manifest, start } = request.path.startsWith(endpoint.path) ? endpoint : this.#usual;
+        if (request.path.endsWith(DISCOVERY_PATH))
+          return this.#describe(process, handlers, manifest);
         const { receiver } = this;
         if (request.path === receiver?.path) return receiver.open(process, request, handlers);
         this.attemptCount++;
         const stream = new SimStream({ deployment: this, process, request, handlers });
         streams.add(stream);
         stream.onOver = () => streams.delete(stream);
-        stream.open(this.#start(this));
+        stream.open(start(this));
         return stream;
       },
       close: async () => undefined,
@@ -111,10 +124,10 @@ export class SimDeployment {
   }
 
   /** Answers with the manifest, all at once. */
-  #describe(process: SimProcess, handlers: StreamHandlers): RequestStream {
+  #describe(process: SimProcess, handlers: StreamHandlers, manifest: Uint8Array): RequestStream {
     const answer = process.after(this.random.nextBelow(40) / 10, () => {
       handlers.onHead(200, MANIFEST_HEADERS);
-      handlers.onData(this.#manifest);
+      handlers.onData(manifest);
       handlers.onEnd();
     });
     return {

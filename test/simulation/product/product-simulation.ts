@@ -14,6 +14,7 @@ import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
 import { withSeededKeys } from "../features/seeded-crypto.ts";
 import { findUnrest, leaderOf } from "../nodes/node-checks.ts";
 import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
+import { withVirtualRuntime } from "../nodes/sdk-endpoint.ts";
 import { checkCharges } from "./charges.ts";
 import { expectSuccess, start } from "./client.ts";
 import { FEATURES } from "./features/index.ts";
@@ -70,7 +71,10 @@ export class ProductSimulation {
     const features = this.plan.features.map(({ name }) => name).join(", ");
     const { world, calls } = run;
     try {
-      const waiting = await withSeededKeys(world.random.fork(), () => play(run));
+      const servers = () => run.bank.cluster.servers;
+      const waiting = await withSeededKeys(world.random.fork(), () =>
+        withVirtualRuntime(world, servers, () => play(run)),
+      );
       return {
         ...{ seed: this.#seed, features, virtualMs: Math.round(world.nowMs) },
         ...{ events: world.eventCount, calls: calls.size, waiting, trace: world.trace },

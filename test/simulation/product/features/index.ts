@@ -2,6 +2,7 @@ import type { Feature } from "../feature.ts";
 import { CALL_FEATURES } from "./calls.ts";
 import { CONNECTOR_FEATURES } from "./connectors.ts";
 import { FAULT_FEATURES } from "./faults.ts";
+import { LIBRARY } from "./library.ts";
 import { LIMIT_FEATURES } from "./limits.ts";
 import { LOAD_FEATURES } from "./loads.ts";
 import { LONG_JOURNALS } from "./long-journals.ts";
@@ -16,6 +17,8 @@ import { WAY_IN_FEATURES } from "./ways-in.ts";
 export const FEATURES: readonly Feature[] = [
   // These are set up first, so that they miss no call.
   ...CONNECTOR_FEATURES,
+  // Its calls end before the other probes begin.
+  LIBRARY,
   // These shape calls before the many that they exclude.
   ...WAY_IN_FEATURES,
   ...LIMIT_FEATURES,

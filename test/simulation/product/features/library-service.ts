@@ -1,0 +1,80 @@
+/** An agent as a user writes it with `stet-library`. `library.ts` calls it and judges it. */
+import { createEndpointHandler } from "@restatedev/restate-sdk/fetch";
+import * as stet from "#libraries/handlers/index";
+
+export const SLOTS = 2;
+export const BUDGET = 1_000_000_000;
+
+export interface Question {
+  readonly name: string;
+  /** What each of its steps reserves. */
+  readonly tokens: number;
+}
+
+export interface Reply {
+  /** Identifies the request to the model. */
+  readonly id: number;
+  readonly tokens: number;
+}
+
+/** The result of a call. A step that the budget has refused has no reply. */
+export interface Report {
+  readonly replies: readonly (Reply | null)[];
+  readonly choice: string | undefined;
+  /** The questions that the object has seen. */
+  readonly history: readonly string[];
+}
+
+/** The systems that the agent uses. */
+export interface Outside {
+  ask(name: string, step: string, run: { signal: AbortSignal; append?: Append }): Promise<Reply>;
+  mail(name: string, links: Readonly<Record<string, string>>): void;
+}
+
+type Append = (word: string) => void;
+
+const model = stet.limit("assistant", {
+  concurrency: SLOTS,
+  each: { budget: { tokens: BUDGET, per: "month" }, whenSpent: "refuse" },
+});
+
+const agent = stet.object({
+  name: "Agent",
+  state: stet.state<{ history: string[] }>(),
+  handlers: {
+    answer: async (context, { name, tokens }: Question): Promise<Report> => {
+      const [outside] = context.request().extraArgs as [Outside];
+      const history = [...((await context.get("history")) ?? []), name];
+      context.set("history", history);
+      const paid = { limit: model, cost: { tokens }, used: ({ tokens }: Reply) => ({ tokens }) };
+      const write = (part: string) =>
+        context
+          .stream(`${part}-${context.key}`)
+          .run(part, (draft: stet.Draft<string>) => outside.ask(name, part, draft), paid);
+      const steps = await Promise.allSettled([
+        write("answer"),
+        write("summary"),
+        context.step("rating", (run: stet.StepRun) => outside.ask(name, "rating", run), paid),
+      ]);
+      const replies = steps.map((step) => {
+        if (step.status === "fulfilled") return step.value;
+        if (step.reason instanceof stet.LimitError) return null;
+        throw step.reason;
+      });
+      const choice = await context.approval({
+        title: `Publish ${name}?`,
+        choices: ["Approve", "Decline"],
+        timeout: { days: 7 },
+        send: ({ links }) => outside.mail(name, links),
+      });
+      return { replies, choice, history };
+    },
+  },
+});
+
+/** Its second argument is the `Outside`. */
+export const serve = createEndpointHandler({
+  services: [agent],
+  bidirectional: true,
+  logger: () => undefined,
+});
