@@ -124,6 +124,32 @@ test("a paused cluster spends no budget on calls that it holds back", async () =
   expect(ledger).toMatchObject({ starts: 4, runningMax: 2 });
 });
 
+test("calls that a paused cluster holds back get no permits beyond their budget", async () => {
+  let steps = 0;
+  const withPermit: Handler = async (attempt) => {
+    attempt.isPatient = true;
+    const target = { service: "stet.limits", handler: "acquire" };
+    await attempt.value(await attempt.call(target, { limit: "p" }));
+    await attempt.run("step", () => steps++);
+  };
+  const handlers = new Map([["Bank/transfer", withPermit]]);
+  const options = { seed: 1, machines: 1, settings: SETTINGS, handlers, backup: NO_INTERVALS };
+  const bank = await BackedUpBank.start(options);
+  await setRule(bank, { pattern: "p", budgets: ["1/1d"] });
+  await send(bank, "call", 6);
+  await bank.world.runFor(1_000);
+  await bank.backUp();
+  const copy = await bank.restored({ restoreBackup: "latest", restore: "paused" }, { handlers });
+
+  await copy.operate("cluster.releaseServices", { services: ["Program"] });
+  await setRule(copy, { pattern: "p", budgets: ["3/1d"] });
+  await copy.world.runFor(1_000);
+  await copy.operate("cluster.release");
+  await copy.world.runFor(CALL_MS);
+
+  expect(steps).toBe(3);
+});
+
 test.each(["home", "calls"])(
   "all calls end and leave no ticket when the snapshot of the %s is older",
   async (older) => {

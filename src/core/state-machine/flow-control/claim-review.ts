@@ -8,6 +8,7 @@ import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
 import { ensureClaims } from "./attempts.ts";
 import { awaitedTicket, changeClaims, claimsDeadlineOf, claimsOf } from "./claims.ts";
+import { requestOpenPermits } from "./collect.ts";
 import { endLease, lacksLease, startLease } from "./leases.ts";
 import { limitLevelsWithRules } from "./levels.ts";
 import {
@@ -26,6 +27,7 @@ import {
   limitRootOf,
   type Permit,
 } from "./tickets.ts";
+import { isServiceHeld } from "./wait-rule.ts";
 
 /**
  * Handles an invocation's flow-control timer: ends its expired lease on slots, and fails requests
@@ -100,9 +102,22 @@ export function claimsNeedReview(rules: readonly PartitionRule[], claims: Claims
     (awaited?.askedMs === undefined && awaited?.ticket.kind === "again");
   return (
     mayBeCancelled ||
+    lacksRequest(claims) ||
     lacksLease(rules, claims, claims.goIndex === 0) ||
     waitsBehindUnits(rules, awaited) ||
     claims.tickets.some((held) => isNoLongerKept(rules, held))
+  );
+}
+
+/**
+ * Returns whether a call has given back a permit that its handler still waits for, because its
+ * service was held back. Its attempt may have begun before the partition heard of the resume.
+ */
+function lacksRequest({ permits, tickets, owesStart, awaited }: Claims): boolean {
+  if (owesStart || awaited !== undefined) return false;
+  const ticketed = new Set(tickets.map(({ permit }) => permit));
+  return permits.some(
+    ({ name, completionId }) => completionId !== undefined && !ticketed.has(name),
   );
 }
 
@@ -173,6 +188,9 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
   } else {
     returnUnusedTickets(turn, id, freed);
   }
+  const isHeld = isServiceHeld(rules, status.metadata.target.service);
+  if (status.kind !== "paused" && !isHeld && lacksRequest(claimsOf(state, id)))
+    requestOpenPermits(turn, id, true);
   startLease(turn, collector);
   const waiting = awaitedTicket(claimsOf(state, id));
   if (waiting !== undefined && waitsBehindUnits(rules, waiting)) requestAgain(turn, id, waiting);

@@ -200,7 +200,7 @@ export function requestPermit(
  * Requests the permits again that the handler still waits for, but whose tickets were returned
  * because of a pause or a lost lease. Returns true if there were any.
  */
-function requestOpenPermits(turn: Turn, id: InvocationId, isYielded?: boolean): boolean {
+export function requestOpenPermits(turn: Turn, id: InvocationId, isYielded?: boolean): boolean {
   const { permits, tickets } = claimsOf(turn.state, id);
   if (permits.length === 0) return false;
   const ticketed = new Set(tickets.map(({ permit }) => permit));

@@ -169,14 +169,15 @@ export function acceptGrantedPermit(
     if (wakes || isServiceHeld(state.rules(), metadata.target.service))
       resumeStartedInvocation(turn, id, status);
     else deliverPermit(turn, id, status, permit);
-  } else if (status.kind === "invoked" && !owesStart) {
-    // While a paused cluster holds back the service, the call has no attempt, so give the capacity
-    // back. The call reacquires its permits on resume, like a retry.
-    if (isServiceHeld(state.rules(), metadata.target.service))
-      returnUnusedTickets(turn, id, [held]);
+  } else if (
+    status.kind === "invoked" &&
+    !owesStart &&
+    !isServiceHeld(state.rules(), metadata.target.service)
+  ) {
     deliverPermit(turn, id, status, permit);
   } else {
-    // The call is backing off or in a paused queue. It requests the permit again when it starts.
+    // The call is backing off, in a paused queue, or held back by a paused cluster. It requests the
+    // permit again when it starts.
     returnUnusedTickets(turn, id, [held]);
   }
 }
