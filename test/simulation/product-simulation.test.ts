@@ -24,7 +24,7 @@ test.each(SEEDS)("seed %i keeps its limits, and no call waits without a reason",
 });
 
 test("a seed replays", async () => {
-  const first = await new ProductSimulation(3).run();
+  const first = await new ProductSimulation(1396).run();
 
-  expect(await new ProductSimulation(3).run()).toEqual(first);
+  expect(await new ProductSimulation(1396).run()).toEqual(first);
 });

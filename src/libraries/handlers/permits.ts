@@ -36,7 +36,7 @@ export interface PermitOptions<T, Unit extends string> {
   /** What the step reserves. Each retry reserves it again, and a step that fails keeps it. */
   readonly cost?: NoInfer<Readonly<Record<Unit, number>>>;
   /** Reads from the step's result what it has really used, which replaces its cost. */
-  readonly used?: NoInfer<(result: T) => Readonly<Record<Unit, number | undefined>>>;
+  readonly used?: (result: T) => NoInfer<Readonly<Record<Unit, number | undefined>>>;
   readonly priority?: Priority;
   /** The step fails with a `LimitError` if it has no permit after this time. */
   readonly maxWait?: Duration;

@@ -47,14 +47,15 @@ const agent = stet.object({
       const history = [...((await context.get("history")) ?? []), name];
       context.set("history", history);
       const paid = { limit: model, cost: { tokens }, used: ({ tokens }: Reply) => ({ tokens }) };
-      const write = (part: string) =>
+      const counted = { ...paid, maxRetryAttempts: 100 };
+      const write = (part: string, options: typeof paid) =>
         context
           .stream(`${part}-${context.key}`)
-          .run(part, (draft: stet.Draft<string>) => outside.ask(name, part, draft), paid);
+          .run(part, (draft) => outside.ask(name, part, draft), options);
       const steps = await Promise.allSettled([
-        write("answer"),
-        write("summary"),
-        context.step("rating", (run: stet.StepRun) => outside.ask(name, "rating", run), paid),
+        write("answer", paid),
+        write("summary", counted),
+        context.step("rating", (run) => outside.ask(name, "rating", run), counted),
       ]);
       const replies = steps.map((step) => {
         if (step.status === "fulfilled") return step.value;
