@@ -108,8 +108,10 @@ test.each(["1.0", "1.1"])(
 );
 
 describe.each(["own", "node"] as const)("over HTTP/2 (%s server), a client", (http2) => {
-  beforeEach(() => start({ http2 }));
-  afterEach(() => server.ingress.close());
+  beforeEach(async () => {
+    await server.ingress.close();
+    await start({ http2 });
+  });
 
   function call(body: string) {
     const session = connectHttp2(`http://127.0.0.1:${server.port}`);
