@@ -194,8 +194,10 @@ test("a Node that is too old for the SDK is named, since calls would wait for ev
   expect(await development.end("SIGTERM")).toBe(0);
 });
 
-test("what a killed start has left is ended by the next one", async ({ project }) => {
-  const { develop, writeService, call } = project;
+test("a start ends what a killed one has left, and a node beside it leaves its service alone", async ({
+  project,
+}) => {
+  const { folder, ports, develop, writeService, call } = project;
   writeService("price: async () => 5,");
   const killed = develop("--", process.execPath, "app.mjs");
   await killed.whenSaid("Registered");
@@ -204,16 +206,7 @@ test("what a killed start has left is ended by the next one", async ({ project }
   const next = develop("--", process.execPath, "app.mjs");
   await next.whenSaid("Ended the service that the last start had left");
   await next.whenSaid("Shop (revision 1)");
-
   expect(await call("price")).toBe(5);
-  expect(await next.end("SIGTERM")).toBe(0);
-});
-
-test("a node beside another one leaves the service of that one alone", async ({ project }) => {
-  const { folder, ports, develop, writeService, call } = project;
-  writeService("price: async () => 5,");
-  const first = develop("--", process.execPath, "app.mjs");
-  await first.whenSaid("Registered");
 
   const environment = { PORT: String(ports[3]) };
   const beside = new StetProcess(["dev", "--use-random-ports"], { folder, environment });
@@ -221,7 +214,8 @@ test("a node beside another one leaves the service of that one alone", async ({ 
   await beside.end("SIGTERM");
 
   expect(await call("price")).toBe(5);
-  expect(first.output).not.toContain("has ended");
+  expect(next.output).not.toContain("has ended");
+  expect(await next.end("SIGTERM")).toBe(0);
 });
 
 test("calls that wait for their next try go on once the service is corrected", async ({

@@ -31,6 +31,8 @@ let newHandlers: Http2Server;
 let port: number;
 let newPort: number;
 const connectors: ChildProcess[] = [];
+/** Whether the next test goes on with the same connectors. */
+let isShared = false;
 
 /** Handlers that run at once. */
 const CROWD = 50;
@@ -94,8 +96,12 @@ beforeAll(async () => {
   });
 });
 
-afterEach(() => {
+function killConnectors(): void {
   for (const connector of connectors.splice(0)) connector.kill("SIGKILL");
+}
+
+afterEach(() => {
+  if (!isShared) killConnectors();
 });
 
 afterAll(async () => {
@@ -141,14 +147,6 @@ test("the secret decides who may take calls", async () => {
   expect(await connect("guess", "trying again")).toContain("ingress.dial-in-secret");
 });
 
-test("handlers that have dialled in take calls, small and large", async () => {
-  expect(await connect("open sesame", "serve as")).toContain('serve as "away"');
-
-  const large = "ä".repeat(1_000_000);
-  expect(await call("echo", large)).toBe(large);
-  expect(await call("steps", 10)).toBe(45);
-});
-
 test("long results pass a proxy that takes no more than 1 MiB in a request", async () => {
   const certificate = { cert: LOCALHOST_CERTIFICATE, key: LOCALHOST_KEY };
   const proxy = await balanceRequests(certificate, [node.ingress]);
@@ -163,27 +161,46 @@ test("long results pass a proxy that takes no more than 1 MiB in a request", asy
   proxy.close();
 });
 
-test("handlers that have dialled in take many calls at once", async () => {
-  await connect("open sesame", "serve as");
+describe("with one process", () => {
+  let said: string;
 
-  const calls = Array.from({ length: 500 }, (_, index) => call("echo", index));
-  expect(await Promise.all(calls)).toEqual(calls.map((_, index) => index));
-});
+  beforeAll(async () => {
+    said = await connect("open sesame", "serve as");
+    isShared = true;
+  });
 
-test("more handlers run at once than a connection has streams", async () => {
-  await connect("open sesame", "serve as");
-  const calls = Array.from({ length: CROWD }, () => call("meet", undefined));
+  afterAll(() => {
+    isShared = false;
+    killConnectors();
+  });
 
-  expect(await Promise.all(calls)).toEqual(Array(CROWD).fill(true));
-});
+  test("handlers that have dialled in take calls, small and large", async () => {
+    expect(said).toContain('serve as "away"');
 
-test("calls go on when another process takes the place of one that is gone", async () => {
-  await connect("open sesame", "serve as");
-  const slow = Array.from({ length: 20 }, () => call("steps", 50));
-  for (const connector of connectors.splice(0)) connector.kill("SIGKILL");
-  await connect("open sesame", "serve as");
+    const large = "ä".repeat(1_000_000);
+    expect(await call("echo", large)).toBe(large);
+    expect(await call("steps", 10)).toBe(45);
+  });
 
-  expect(await Promise.all(slow)).toEqual(Array(20).fill(1_225));
+  test("handlers that have dialled in take many calls at once", async () => {
+    const calls = Array.from({ length: 500 }, (_, index) => call("echo", index));
+    expect(await Promise.all(calls)).toEqual(calls.map((_, index) => index));
+  });
+
+  test("more handlers run at once than a connection has streams", async () => {
+    const calls = Array.from({ length: CROWD }, () => call("meet", undefined));
+
+    expect(await Promise.all(calls)).toEqual(Array(CROWD).fill(true));
+  });
+
+  // This test ends the shared process, so it comes last.
+  test("calls go on when another process takes the place of one that is gone", async () => {
+    const slow = Array.from({ length: 20 }, () => call("steps", 50));
+    killConnectors();
+    await connect("open sesame", "serve as");
+
+    expect(await Promise.all(slow)).toEqual(Array(20).fill(1_225));
+  });
 });
 
 test("handlers that only one of two processes has are called there, from its start on", async () => {
