@@ -194,7 +194,7 @@ test("a Node that is too old for the SDK is named, since calls would wait for ev
   expect(await development.end("SIGTERM")).toBe(0);
 });
 
-test("a start ends what a killed one has left, and a node beside it leaves its service alone", async ({
+test("a start ends the service of a killed node, but not that of a running one", async ({
   project,
 }) => {
   const { folder, ports, develop, writeService, call } = project;
