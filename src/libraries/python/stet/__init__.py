@@ -12,7 +12,7 @@ from ._definitions import Service, VirtualObject, Workflow
 from ._draft_writer import Draft
 from ._limit import Budget, KeyedLimit, Limit, Rate, Rule, limit
 from ._links import ApprovalRequest
-from ._lists import ListedObject, ListPage
+from ._lists import ListedObject, ListPage, UnreadableObject
 from ._metadata import Batch, Debounce, handler_metadata, metadata
 from ._permits import BudgetStatus, LimitError
 from ._scheduler import CancelledError
@@ -45,6 +45,7 @@ __all__ = [
     "Stream",
     "StreamEnd",
     "StreamPage",
+    "UnreadableObject",
     "VirtualObject",
     "Workflow",
     "WorkflowContext",

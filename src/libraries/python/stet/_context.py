@@ -13,14 +13,14 @@ from restate import RestateDurableFuture, TerminalError
 from restate.serde import Serde
 
 from . import _links
-from ._json import encode, present, read
+from ._json import present, read
 from ._limit import Limit, Unit
 from ._links import ApprovalRequest
 from ._lists import ListPage, sort_of, where_of
-from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of, with_permit
-from ._scheduler import Pending, Scheduler
+from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of
+from ._scheduler import Scheduler
 from ._state import Condition, Field, State
-from ._steps import Action, StepOptions, plain_step, run_options_of
+from ._steps import Action, StepOptions, limited_step, plain_step
 from ._streams import Stream
 
 if TYPE_CHECKING:
@@ -78,9 +78,8 @@ class Features:
 
         If the invocation is cancelled or its attempt ends, an async action is cancelled.
         """
-        context = self._scheduler.context
-        step = plain_step(context, Action(name, action, args), run_options_of(options))
-        return await self._scheduler.run(with_permit(context, options, step))
+        step = functools.partial(plain_step, Action(name, action, args))
+        return await self._scheduler.run(limited_step(self._scheduler.context, options, step))
 
     @overload
     def stream(self, name: str) -> Stream[str]: ...
@@ -159,10 +158,10 @@ class Features:
         """Returns the limit's budget in a unit, or None if it has none. Of several, the lowest."""
         if unit != "calls" and unit not in limit.units:
             raise TypeError(f"The limit {limit.name} has no unit {unit}")
-        self._scheduler.require_idle("context.budget")
-        context = self._scheduler.context
-        future = context.generic_call(LIMITS, "budgets", encode({"limit": path_of(context, limit)}))
-        return Pending(self._scheduler, future, lambda answer: lowest_budget(answer, unit))
+        parameter = {"limit": path_of(self._scheduler.context, limit)}
+        return self._scheduler.start_call(
+            "context.budget", (LIMITS, "budgets"), parameter, lambda it: lowest_budget(it, unit)
+        )
 
     def list(
         self,
@@ -198,9 +197,9 @@ class Features:
             all_scopes=all_scopes or None,
             service=definition if isinstance(definition, str) else definition.name,
         )
-        self._scheduler.require_idle("context.list")
-        future = self._scheduler.context.generic_call("stet.objects", "list", encode(query))
-        return Pending(self._scheduler, future, lambda answer: read(ListPage, answer))
+        return self._scheduler.start_call(
+            "context.list", ("stet.objects", "list"), query, lambda it: read(ListPage, it)
+        )
 
 
 # The classes from here to `_Extension` are only for annotations, and have no instances.

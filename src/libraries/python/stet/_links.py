@@ -15,8 +15,9 @@ from . import _hints
 from ._durations import print_duration
 from ._json import present, read, to_json
 from ._readable import require_readable
+from ._retries import run_step
 from ._scheduler import Operation, Scheduler, call
-from ._steps import call_function, run_options_of, run_step
+from ._steps import call_function
 
 Choice = TypeVar("Choice")
 
@@ -51,8 +52,11 @@ def approval(
     send: Callable[[ApprovalRequest[Any]], object] | None,
     show: Callable[[ApprovalRequest[Any]], object] | None,
 ) -> Operation[Any]:
-    is_list = isinstance(given, list | tuple)
-    choices: Any = given if is_list else _hints.choices_of(_hints.alternatives(given)[0])
+    if isinstance(given, list | tuple):
+        choices = list(given)
+    else:
+        named = [it for each in _hints.alternatives(given) for it in _hints.choices_of(each)]
+        choices = list(dict.fromkeys(named))
     if not choices or not all(isinstance(choice, str) for choice in choices):
         raise TypeError("choices must be a Literal of strings, a StrEnum, or a list of strings")
     if (send is None and show is None) or inspect.iscoroutinefunction(show):
@@ -120,4 +124,4 @@ def _deliver(
     async def perform() -> None:
         await call_function(send, argument)
 
-    return run_step(context, name, perform, run_options_of({}))
+    return run_step(context, name, perform)

@@ -14,7 +14,16 @@ from restate import TerminalError
 
 from ._durations import print_duration
 from ._json import encode, present, read
-from ._limit import PATH_PART, Amounts, Limit, Unit, checked_amounts, keys_of, require_published
+from ._limit import (
+    PATH_PART,
+    Amounts,
+    Limit,
+    Unit,
+    checked_amounts,
+    keys_of,
+    require_published,
+    require_settings,
+)
 from ._metadata import Priority
 from ._scheduler import Operation, call
 
@@ -70,41 +79,59 @@ class PermitOptions(TypedDict, Generic[T, Unit], total=False):
     """The step fails with a `LimitError` if it has no permit after this time."""
 
 
-PERMIT_OPTIONS = frozenset(PermitOptions.__annotations__)
+class Permit:
+    """The permit of one step, which takes it anew for each recorded retry.
 
+    For a step without a limit, it does nothing.
+    """
 
-def with_permit(
-    context: restate.Context, options: PermitOptions[T, Any], step: Operation[T]
-) -> Operation[T]:
-    """Runs a step under its limit, if it has one."""
-    limit = options.get("limit")
-    if limit is None:
-        if PERMIT_OPTIONS & set(options):
+    def __init__(self, context: restate.Context, options: PermitOptions[Any, Any]) -> None:
+        if "limit" in options:
+            require_settings({"limit": options["limit"]}, "A step")
+        elif options.keys() & PermitOptions.__annotations__.keys():
             raise TypeError("cost, used, priority and max_wait need the option limit")
-        return (yield from step)
-    cost, used = checked_amounts(limit, options.get("cost", {}), "cost"), options.get("used")
-    parameter = present(
-        limit=path_of(context, limit),
-        cost={unit: math.ceil(amount) for unit, amount in cost.items()},
-        priority=options.get("priority"),
-        max_wait=print_duration(options.get("max_wait"), "max_wait"),
-        free_on_backoff=True,
-    )
-    try:
-        permit = yield from call(context, LIMITS, "acquire", parameter)
-    except TerminalError as error:
-        if error.status_code == 429:
-            raise LimitError(error, context.request().scope) from None
-        raise
-    # This is no `finally`, which would also run when Python discards an attempt's generator.
-    try:
-        result = yield from step
-    except Exception:
-        context.generic_send(LIMITS, "release", encode({"permit": permit}))
-        raise
-    amounts = None if used is None else _read_used(limit, lambda: used(result))
-    context.generic_send(LIMITS, "release", encode(present(permit=permit, used=amounts)))
-    return result
+        self._context = context
+        self._options = options
+        self._held: object = None
+
+    def acquire(self) -> Operation[None]:
+        context, options = self._context, self._options
+        if "limit" not in options:
+            return
+        cost = checked_amounts(options["limit"], options.get("cost", {}), "cost")
+        parameter = present(
+            limit=path_of(context, options["limit"]),
+            cost={unit: math.ceil(amount) for unit, amount in cost.items()},
+            priority=options.get("priority"),
+            max_wait=print_duration(options.get("max_wait"), "max_wait"),
+            free_on_backoff=True,
+        )
+        try:
+            self._held = yield from call(context, LIMITS, "acquire", parameter)
+        except TerminalError as error:
+            if error.status_code == 429:
+                raise LimitError(error, context.request().scope) from None
+            raise
+
+    def release(self, used: Mapping[str, object] | None = None) -> None:
+        """Gives the permit back, if the step has it. Without `used`, it keeps its cost."""
+        if self._held is not None:
+            parameter = present(permit=self._held, used=used)
+            self._context.generic_send(LIMITS, "release", encode(parameter))
+        self._held = None
+
+    def settle(self, result: object) -> None:
+        """Gives it back with what the step's result has used."""
+        used = self._options.get("used")
+        if used is None:
+            self.release()
+        else:
+            self.release(_read_used(self._options["limit"], lambda: used(result)))
+
+    def refund(self) -> None:
+        """Gives it back with nothing used."""
+        if "limit" in self._options:
+            self.release(dict.fromkeys(self._options["limit"].units, 0))
 
 
 def _read_used(limit: Limit[Any], used: Callable[[], Mapping[str, object]]) -> dict[str, object]:

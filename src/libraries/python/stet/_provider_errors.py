@@ -18,6 +18,10 @@ _MESSAGE_CHARACTERS_MAX = 300
 _DELAY_MS_MAX = 2**53 - 1
 
 
+class ProviderBusyError(RetryableError):
+    """A provider has answered a step with 429."""
+
+
 @contextmanager
 def backing_off() -> Iterator[None]:
     """Surrounds a step's action, so that a 429 makes Stet wait as long as the provider asks."""
@@ -33,7 +37,7 @@ def backing_off() -> Iterator[None]:
         ms = _delay_ms_of(getattr(response, "headers", None))
         delay = "" if ms is None else f" retry-after-ms={ms}"
         detail = str(refusal)[:_MESSAGE_CHARACTERS_MAX]
-        raise RetryableError(
+        raise ProviderBusyError(
             f"{PROVIDER_BUSY}: the provider has answered 429{delay} ({detail})",
             retry_after=None if ms is None else timedelta(milliseconds=ms),
         ) from error

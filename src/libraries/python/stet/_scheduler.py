@@ -108,6 +108,18 @@ class Scheduler:
             for variable, value in self._changed.items():
                 variable.set(value)
 
+    def start_call(
+        self,
+        use: str,
+        target: tuple[str, str],
+        parameter: object,
+        read: Callable[[Any], T],
+        key: str | None = None,
+    ) -> Awaitable[T]:
+        """Calls the handler of a built-in service at once. `use` names the call in errors."""
+        self.require_idle(use)
+        return _Pending(self, self.context.generic_call(*target, encode(parameter), key=key), read)
+
     def require_running(self) -> None:
         """Ends the attempt again, after `gather(return_exceptions=True)` has swallowed its end."""
         if self._end is not None:
@@ -178,7 +190,7 @@ class Scheduler:
                 waiting[future].resume(outcome)
 
 
-class Pending(Awaitable[T]):
+class _Pending(Awaitable[T]):
     """The answer to a call that has been made. A handler need not await it."""
 
     def __init__(

@@ -1,43 +1,49 @@
 """Steps that may have a limit, and that back off when their provider is busy."""
 
 import asyncio
+import functools
 import inspect
-from collections.abc import Awaitable, Callable
-from datetime import timedelta
+from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
 import restate
-from restate import RunOptions, TerminalError
+from restate import TerminalError
 
-from ._abort import Abort
-from ._json import read, to_json
+from ._json import present, read, to_json
 from ._limit import Unit
-from ._permits import PERMIT_OPTIONS, PermitOptions
+from ._permits import Permit, PermitOptions
 from ._provider_errors import backing_off
 from ._readable import require_readable
-from ._scheduler import Operation, wait
-from ._serde import TypedSerde, checked_json
+from ._retries import RetryOptions, RunStep, run_with_retries
+from ._scheduler import Operation
+from ._serde import checked_json
 
 T = TypeVar("T")
 
 
-class StepOptions(PermitOptions[T, Unit], Generic[T, Unit], total=False):
-    """The options of a permit, and those of the SDK's `RunOptions` for retries."""
-
-    max_attempts: int
-    max_duration: timedelta
-    initial_retry_interval: timedelta
-    max_retry_interval: timedelta
-    retry_interval_factor: float
+class StepOptions(PermitOptions[T, Unit], RetryOptions, Generic[T, Unit], total=False):
+    """The options of a permit, and those for retries."""
 
 
-def run_options_of(options: StepOptions[Any, Any]) -> RunOptions[Any]:
-    retries: dict[str, Any] = {
-        it: value for it, value in options.items() if it not in PERMIT_OPTIONS
-    }
-    for unknown in sorted(retries.keys() - StepOptions.__annotations__.keys()):
+def limited_step(
+    context: restate.Context,
+    options: StepOptions[T, Any],
+    create: Callable[[RunStep], Operation[T]],
+) -> Operation[T]:
+    """Runs the operation that `create` makes, with the limit and the retries of the options."""
+    for unknown in sorted(options.keys() - StepOptions.__annotations__.keys()):
         raise TypeError(f'A step has no option "{unknown}"')
-    return RunOptions(serde=TypedSerde(), **retries)
+    retries: Any = present(**{name: options.get(name) for name in RetryOptions.__annotations__})
+    permit = Permit(context, options)
+    yield from permit.acquire()
+    # This is no `finally`, which would also run when Python discards an attempt's generator.
+    try:
+        result = yield from create(functools.partial(run_with_retries, context, retries, permit))
+    except Exception:
+        permit.release()
+        raise
+    permit.settle(result)
+    return result
 
 
 class Action:
@@ -50,19 +56,19 @@ class Action:
         self._function = function
         self._args = args
         self._hint = _result_type_of(function)
-        require_readable(self._hint, f'The result of the step "{name}"')
+        self._owner = f'The result of the step "{name}"'
+        require_readable(self._hint, self._owner)
 
     async def perform(self, *first: object) -> object:
         """Runs the function, and returns its result as JSON."""
         with backing_off():
             result = await call_function(self._function, *first, *self._args)
-        owner = f'The result of the step "{self.name}"'
         try:
             if self._hint is inspect.Signature.empty and to_json(result) != result:
                 raise TypeError("its function needs a return annotation, which a lambda lacks")
         except (TypeError, ValueError) as error:
-            raise TerminalError(f"{owner} cannot be recorded: {error}") from error
-        return recordable(self._hint, result, owner)
+            raise TerminalError(f"{self._owner} cannot be recorded: {error}") from error
+        return recordable(self._hint, result, self._owner)
 
     def read(self, data: object) -> Any:
         return read(self._hint, data)
@@ -97,26 +103,5 @@ async def call_function(function: Callable[..., object], *args: object) -> objec
     return await result if inspect.isawaitable(result) else result
 
 
-def run_step(
-    context: restate.Context,
-    name: str,
-    perform: Callable[[], Awaitable[object]],
-    options: RunOptions[Any],
-) -> Operation[Any]:
-    """Writes one `run`. The SDK alone would let its action go on after a cancellation."""
-    abort = Abort()
-
-    async def run() -> object:
-        return await abort.run(perform)
-
-    try:
-        return (yield from wait(context.run_typed(name, run, options)))
-    except TerminalError as error:
-        abort.abort(error)
-        raise
-
-
-def plain_step(
-    context: restate.Context, action: Action, options: RunOptions[Any]
-) -> Operation[Any]:
-    return action.read((yield from run_step(context, action.name, action.perform, options)))
+def plain_step(action: Action, run: RunStep) -> Operation[Any]:
+    return action.read((yield from run(action.name, action.perform)))

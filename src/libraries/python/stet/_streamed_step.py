@@ -5,12 +5,13 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 import restate
-from restate import RunOptions, TerminalError
+from restate import TerminalError
 
 from ._draft_writer import DraftWriter, FinalRefusalError
 from ._ingress_url import find_ingress_url
+from ._retries import RunStep, run_step
 from ._scheduler import CancelledError, Operation, call
-from ._steps import Action, run_options_of, run_step
+from ._steps import Action
 
 STREAMS = "stet.streams"
 #: An offset that no stream has. A read from it returns at once, and changes nothing.
@@ -23,7 +24,7 @@ def streamed_step(
     action: Action,
     to_json: Callable[[object], object],
     draft_options: Mapping[str, object],
-    options: RunOptions[Any],
+    run: RunStep,
 ) -> Operation[Any]:
     """Opens the stream's writer, runs the step, and commits its draft or abandons it."""
 
@@ -31,8 +32,7 @@ def streamed_step(
         return call(context, STREAMS, handler, parameter, stream)
 
     def write() -> Operation[Any]:
-        perform = functools.partial(_write_draft, context, begin, action, to_json)
-        return run_step(context, action.name, perform, options)
+        return run(action.name, functools.partial(_write_draft, context, begin, action, to_json))
 
     try:
         begin = (yield from ask("open", **draft_options))["begin"]
@@ -84,4 +84,4 @@ def _fail(context: restate.Context, name: str, message: str) -> Operation[Any]:
     async def fail() -> None:
         raise TerminalError(message)
 
-    return run_step(context, f"{name}: refused", fail, run_options_of({}))
+    return run_step(context, f"{name}: refused", fail)

@@ -1,20 +1,22 @@
 """A handler's access to a stream."""
 
+import functools
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Generic, Literal, TypeVar, TypeVarTuple, Unpack
 
+from restate import TerminalError
+
 from . import _json
 from ._draft_writer import Draft
 from ._durations import print_duration
-from ._json import encode, present
+from ._json import present
 from ._limit import Unit
-from ._permits import with_permit
 from ._readable import require_readable
-from ._scheduler import Operation, Pending, Scheduler, call
+from ._scheduler import Operation, Scheduler, call
 from ._serde import checked_json
-from ._steps import Action, StepOptions, recordable, run_options_of
+from ._steps import Action, StepOptions, limited_step, recordable
 from ._streamed_step import STREAMS, streamed_step
 
 T = TypeVar("T")
@@ -73,15 +75,15 @@ class Stream(Generic[Message]):
             reset: More members for the messages that retract a failed run's output.
         """
         context = self._scheduler.context
-        step = streamed_step(
+        step = functools.partial(
+            streamed_step,
             context,
             self.name,
             Action(name, action, args),
             lambda message: recordable(self._message_type, message, self._owner),
             present(reset=reset, keep=keep or None),
-            run_options_of(options),
         )
-        result: T = await self._scheduler.run(with_permit(context, options, step))
+        result: T = await self._scheduler.run(limited_step(context, options, step))
         return result
 
     def append(self, message: Message, /, *more: Message) -> Awaitable[StreamEnd]:
@@ -124,12 +126,20 @@ class Stream(Generic[Message]):
         grant = present(access=access, expires_in=print_duration(expires_in, "expires_in"))
         return self._call("share", grant, lambda answer: _json.read(SharedStream, answer))
 
-    async def messages(self, offset: str | None = None) -> list[Message]:
+    async def messages(self, offset: str | None = None, *, or_none: bool = False) -> list[Message]:
         """Returns all messages so far, or those after an offset, without those of failed runs.
 
         They become part of the journal.
+
+        Args:
+            or_none: A stream that is gone, or no longer has the offset, gives none, and no error.
         """
-        return await self._scheduler.run(self._read_all(offset))
+        try:
+            return await self._scheduler.run(self._read_all(offset))
+        except TerminalError as error:
+            if or_none and error.status_code in (404, 410):
+                return []
+            raise
 
     def read(self, offset: str | None = None) -> Awaitable[StreamPage[Message]]:
         """Returns a page of the messages after an offset, or from the start. Waits for one."""
@@ -142,10 +152,8 @@ class Stream(Generic[Message]):
         return self._call("delete", {}, lambda _: None)
 
     def _call(self, handler: str, parameter: object, read: Callable[[Any], T]) -> Awaitable[T]:
-        self._scheduler.require_idle(f"stream.{handler}")
-        context = self._scheduler.context
-        future = context.generic_call(STREAMS, handler, encode(parameter), key=self.name)
-        return Pending(self._scheduler, future, read)
+        target = (STREAMS, handler)
+        return self._scheduler.start_call(f"stream.{handler}", target, parameter, read, self.name)
 
     def _read_page(self, answer: Any) -> StreamPage[Message]:
         try:

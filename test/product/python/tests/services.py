@@ -1,5 +1,7 @@
 """The services that all tests share. A test gives `play` the script that its handler runs."""
 
+import json
+import urllib.request
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any, TypeVar
@@ -51,6 +53,29 @@ def play(
     """Starts a script for a tenant, in an object that has the tenant's name as its key."""
     _scripts[tenant] = script
     return server.tenant(tenant).send(run_script, key=tenant)
+
+
+def journal_of(server: Server, invocation: str) -> list[str]:
+    """Returns the commands of an invocation with the members of their parameters."""
+    query = f"SELECT entry_json FROM sys_journal WHERE id = '{invocation}' ORDER BY index"
+    headers = {"content-type": "application/json", "accept": "application/json"}
+    body = json.dumps({"query": query}).encode()
+    with urllib.request.urlopen(
+        urllib.request.Request(f"{server.admin}/query", body, headers)
+    ) as r:
+        entries = [json.loads(row["entry_json"]) for row in json.load(r)["rows"]]
+    names = []
+    for entry in entries:
+        for kind, command in entry.get("Command", {}).items():
+            if "request" in command:
+                request = command["request"]
+                parameter = json.loads(bytes(request["parameter"]))
+                names.append(
+                    f"{request['invocation_target']['Service']['handler']} {list(parameter)}"
+                )
+            else:
+                names.append(f"{kind} {command['name']}".strip())
+    return names
 
 
 @signup.main(limit=users.of("{scope}", "{$.orderId}"))

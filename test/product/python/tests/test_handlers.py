@@ -24,6 +24,7 @@ from services import (
     Turn,
     agent,
     count,
+    journal_of,
     order,
     paid,
     play,
@@ -47,29 +48,6 @@ def post(url: str, body: str | None = None) -> int:
     except urllib.error.HTTPError as error:
         with error:
             return error.code
-
-
-def journal_of(server: Server, invocation: str) -> list[str]:
-    """Returns the commands of an invocation with the members of their parameters."""
-    query = f"SELECT entry_json FROM sys_journal WHERE id = '{invocation}' ORDER BY index"
-    headers = {"content-type": "application/json", "accept": "application/json"}
-    body = json.dumps({"query": query}).encode()
-    with urllib.request.urlopen(
-        urllib.request.Request(f"{server.admin}/query", body, headers)
-    ) as r:
-        entries = [json.loads(row["entry_json"]) for row in json.load(r)["rows"]]
-    names = []
-    for entry in entries:
-        for kind, command in entry.get("Command", {}).items():
-            if "request" in command:
-                request = command["request"]
-                parameter = json.loads(bytes(request["parameter"]))
-                names.append(
-                    f"{request['invocation_target']['Service']['handler']} {list(parameter)}"
-                )
-            else:
-                names.append(f"{kind} {command['name']}".strip())
-    return names
 
 
 async def failure_of(awaitable: Awaitable[object]) -> str:
@@ -148,7 +126,8 @@ def test_a_key_is_hashed_as_stet_hashes_it(stet_server: Server) -> None:
     assert play(stet_server, script).result() == [2, 4, 4]
 
 
-def test_a_429_holds_all_tenants_back(stet_server: Server) -> None:
+@pytest.mark.parametrize("retries", [{}, {"max_attempts": 2}], ids=["attempt", "recorded"])
+def test_a_429_holds_all_tenants_back(stet_server: Server, retries: dict[str, Any]) -> None:
     class BusyError(Exception):
         response = SimpleNamespace(status_code=429, headers={"retry-after": "600"})
 
@@ -160,7 +139,7 @@ def test_a_429_holds_all_tenants_back(stet_server: Server) -> None:
             raise BusyError
 
     async def script(ctx: stet.ObjectContext) -> None:
-        await ctx.step("ask", ask, ctx.tenant, limit=single)
+        await ctx.step("ask", ask, ctx.tenant, limit=single, **retries)
 
     stet_server.set_rules({"single": {"concurrency": 5, "back_off_on": ["PROVIDER_BUSY"]}})
     first = play(stet_server, script, "first")
@@ -329,6 +308,7 @@ def test_misuses_say_what_is_wrong(stet_server: Server) -> None:
             return "no failure"
 
         late = stet.limit("late", concurrency=1)
+        unset: Any = None
         beside = await asyncio.gather(ctx.step("a", lambda: 1), inside(lambda: ctx.get(turns)))
         return [
             await ctx.step("a", inside, lambda: ctx.stream("a").append("a")),
@@ -336,6 +316,7 @@ def test_misuses_say_what_is_wrong(stet_server: Server) -> None:
             beside[1],
             await failure_of(ctx.step("a", lambda: 1, limit=late)),
             await failure_of(ctx.step("a", lambda: 1, limit=paid)),
+            await failure_of(ctx.step("a", lambda: 1, limit=unset)),
             await inside(lambda: ctx.list(agent, sort=shop.title)),
         ]
 
@@ -345,6 +326,7 @@ def test_misuses_say_what_is_wrong(stet_server: Server) -> None:
         "context.get cannot be used inside a step, or be",
         "No service carries the rules of the limit late.",
         "cost must have the units of the limit paid: tok",
+        "A step has None for limit. Give it a value, or ",
         "The index of Agent has no field title",
     ]
 
@@ -394,6 +376,15 @@ def test_an_approval_returns_the_first_choice_and_is_sent_once(stet_server: Serv
 
     assert [post(no), call.result(), post(yes)] == [200, True, 409]
     assert (requests.qsize(), stet_server.tenant("acme").messages("shown")) == (0, [no])
+
+
+def test_an_approval_offers_all_choices_of_a_union(stet_server: Server) -> None:
+    requests: Queue[stet.ApprovalRequest[Any]] = Queue()
+    choices: Any = Literal["Yes"] | Literal["No"]
+
+    play(stet_server, lambda ctx: ctx.approval("Well?", choices, timeout=HOUR, send=requests.put))
+
+    assert list(requests.get(timeout=WAIT).links) == ["Yes", "No"]
 
 
 def test_approvals_and_callbacks_return_none_after_their_timeout(stet_server: Server) -> None:
@@ -491,9 +482,11 @@ def test_each_call_of_a_stream(stet_server: Server) -> None:
         end = await stream.close()
         await stream.delete()
         is_typed = page.messages == rest == [Turn("b"), Turn("c")]
-        return [is_typed, end.closed, shared.url.removesuffix(shared.path)]
+        is_refused = await failure_of(stream.messages(first.offset)) != "no failure"
+        none = await stream.messages(first.offset, or_none=True)
+        return [is_typed, end.closed, shared.url.removesuffix(shared.path), is_refused, none]
 
-    assert play(stet_server, script).result() == [True, True, stet_server.ingress]
+    assert play(stet_server, script).result() == [True, True, stet_server.ingress, True, []]
     with pytest.raises(StetError, match="404"):
         stet_server.tenant("acme").messages("a")
 

@@ -73,8 +73,6 @@ async def answer(ctx: stet.ObjectContext, question: Question) -> None:
     # queued before the last turn's `tidy`, it ends that turn itself.
     ctx.object_send(tidy, ctx.key(), None)
     await end_turn(ctx, "stopped")
-    # A retry that the budget cannot pay for would wait until next month.
-    ctx.object_send(stop, ctx.key(), question.id, send_delay=timedelta(minutes=5))
 
     events = events_of(ctx)
     end = await events.create(ttl=timedelta(days=31), max_bytes=2_000_000)
@@ -158,12 +156,7 @@ async def end_turn(
     if turn is None:
         return
     history = await ctx.get(HISTORY) or []
-    try:
-        events = await events_of(ctx).messages(turn.offset)
-    except TerminalError as error:
-        if error.status_code not in (404, 410):
-            raise
-        events = []  # Somebody has deleted the stream.
+    events = await events_of(ctx).messages(turn.offset, or_none=True)
     content = "".join(event.text for event in events if isinstance(event, Text))
     # Nothing is awaited until the end is appended, so a late stop cannot end the turn twice.
     if content:

@@ -130,14 +130,11 @@ def test_a_question_can_be_stopped_while_it_waits(stet_server: Server, acme: Cli
     assert (end.outcome, text) == ("stopped", "")
 
 
-def test_a_retry_that_the_budget_cannot_pay_is_stopped(stet_server: Server, acme: Client) -> None:
+def test_a_retry_that_the_budget_cannot_pay_is_refused(stet_server: Server, acme: Client) -> None:
     stet_server.set_rules({"model/acme": {"budgets": ["1000tokens/1mo"], "when_spent": "refuse"}})
     acme.call(ask, "Please fail", key=KEY)
-    until(acme, Start)
 
-    stet_server.advance(timedelta(minutes=6))
-
-    assert until(acme, End)[0].outcome == "stopped"
+    assert until(acme, End)[0].outcome == "refused"
 
 
 def test_a_very_long_question_is_refused(acme: Client) -> None:
