@@ -100,11 +100,12 @@ class DraftWriter:
             await asyncio.wait([self._sending])
         self._ending.raise_if_aborted()
 
-    def end(self) -> None:
+    async def end(self) -> None:
         self._ending.abort(RuntimeError("This run of the step has ended, and takes no messages"))
         if self._sending is not None:
             self._sending.cancel()
-        self._connection.close()
+            await asyncio.wait([self._sending])
+        await self._connection.close()
 
     async def _send_all(self) -> None:
         """Has one request in flight at a time, which batches the messages queued meanwhile."""
@@ -155,9 +156,7 @@ class DraftWriter:
                 status, text = await self._connection.post(path, body, headers)
         except TimeoutError:
             return _Answer(0, f"no answer in {_REQUEST_SECONDS_MAX} s")
-        except EOFError:
-            return _Answer(0, "the connection has closed")
-        except (OSError, ValueError) as error:
+        except OSError as error:
             return _Answer(0, str(error))
         return _Answer(status, text.decode(errors="replace"))
 

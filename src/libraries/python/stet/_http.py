@@ -1,91 +1,60 @@
-"""A small HTTP/1.1 client for drafts, since the standard library has none for asyncio."""
+"""The connection of a draft."""
 
 import asyncio
+import contextlib
 import functools
 import ssl
 from collections.abc import Mapping
-from urllib.parse import urlsplit
+
+import httpx2
 
 #: Stet answers a draft with a short JSON object. More comes only from some other server.
 _RESPONSE_BYTES_MAX = 64 * 1024
+_LIMITS = httpx2.Limits(max_connections=1, keepalive_expiry=None)
 
+# Loading the certificates of the system takes tens of milliseconds, so all drafts share a context.
 _default_tls = functools.cache(ssl.create_default_context)
+#: Keeps httpx2 from loading them for an address without TLS. It trusts nobody.
+_UNUSED_TLS = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 
 
 class Connection:
-    """Sends one POST at a time, and keeps its socket for the next."""
+    """Sends one POST at a time, and keeps its socket for the next.
+
+    It uses only the transport of httpx2, since the client logs each URL, and ours has a token.
+    """
 
     def __init__(self, url: str) -> None:
-        self._url = urlsplit(url)
-        self._streams: tuple[asyncio.StreamReader, asyncio.StreamWriter] | None = None
+        self._url = url
+        self._transport: httpx2.AsyncHTTPTransport | None = None
 
     async def post(self, path: str, body: bytes, headers: Mapping[str, str]) -> tuple[int, bytes]:
-        """Returns the status and the body. Raises `OSError`, `EOFError` or `ValueError`."""
-        lines = [f"POST {self._url.path}{path} HTTP/1.1", f"host: {self._url.netloc}"]
-        lines += [f"{name}: {value}" for name, value in headers.items()]
-        lines += ["content-type: application/json", f"content-length: {len(body)}", "", ""]
+        """Returns the status and the body. Raises an `OSError` if it gets none."""
+        if self._transport is None:
+            is_secure = self._url.startswith("https:")
+            tls = await asyncio.to_thread(_default_tls) if is_secure else _UNUSED_TLS
+            self._transport = httpx2.AsyncHTTPTransport(verify=tls, limits=_LIMITS)
+        headers = {**headers, "content-type": "application/json"}
         try:
-            reader, writer = await self._connect()
-            writer.write("\r\n".join(lines).encode() + body)
-            return await self._read_response(reader)
-        except BaseException:
-            self.close()
-            raise
+            request = httpx2.Request("POST", self._url + path, content=body, headers=headers)
+            response = await self._transport.handle_async_request(request)
+            async with contextlib.aclosing(response):
+                return response.status_code, await _read_body(response)
+        except httpx2.RemoteProtocolError:
+            # Its message quotes the answer, which may echo the token.
+            raise ConnectionError("the connection has closed, or the answer is not HTTP") from None
+        except (httpx2.TransportError, httpx2.InvalidURL) as error:
+            raise ConnectionError(str(error) or "the connection has closed") from None
 
-    def close(self) -> None:
-        if self._streams is not None:
-            self._streams[1].transport.abort()
-        self._streams = None
-
-    async def _connect(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        if self._streams is not None and not self._streams[0].at_eof():
-            return self._streams
-        self.close()
-        # Loading the certificates of the system reads files, which would block the event loop.
-        tls = await asyncio.to_thread(_default_tls) if self._url.scheme == "https" else None
-        port = self._url.port or (80 if tls is None else 443)
-        self._streams = await asyncio.open_connection(self._url.hostname, port, ssl=tls)
-        return self._streams
-
-    async def _read_response(self, reader: asyncio.StreamReader) -> tuple[int, bytes]:
-        status = 100
-        while status < 200:
-            first, *lines = (await _read_until(reader, b"\r\n\r\n")).lower().split("\r\n")
-            if not first.startswith("http/1.") or not first[9:12].isdecimal():
-                raise ValueError("the answer is not HTTP")
-            status = int(first[9:12])
-        pairs = [line.partition(":") for line in lines]
-        headers = {name: value.strip() for name, _, value in pairs}
-        is_reusable = first.startswith("http/1.1") and headers.get("connection") != "close"
-        body = b""
-        if status in (204, 304):
-            pass
-        elif "chunked" in headers.get("transfer-encoding", ""):
-            while size := int((await _read_until(reader, b"\r\n")).partition(";")[0], 16):
-                body += await reader.readexactly(_bounded(len(body) + size) - len(body))
-                await reader.readexactly(2)
-            while await _read_until(reader, b"\r\n"):
-                pass
-        elif "content-length" in headers:
-            body = await reader.readexactly(_bounded(int(headers["content-length"])))
-        else:
-            is_reusable = False
-            while part := await reader.read(_RESPONSE_BYTES_MAX):
-                body += part
-                _bounded(len(body))
-        if not is_reusable:
-            self.close()
-        return status, body
+    async def close(self) -> None:
+        if self._transport is not None:
+            await self._transport.aclose()
 
 
-async def _read_until(reader: asyncio.StreamReader, end: bytes) -> str:
-    try:
-        return (await reader.readuntil(end)).removesuffix(end).decode("latin-1")
-    except asyncio.LimitOverrunError:
-        raise ValueError("the head of the answer is too long") from None
-
-
-def _bounded(size: int) -> int:
-    if size > _RESPONSE_BYTES_MAX:
-        raise ValueError(f"the answer has more than {_RESPONSE_BYTES_MAX} bytes")
-    return size
+async def _read_body(response: httpx2.Response) -> bytes:
+    body = b""
+    async for part in response.aiter_raw():
+        body += part
+        if len(body) > _RESPONSE_BYTES_MAX:
+            raise ConnectionError(f"the answer has more than {_RESPONSE_BYTES_MAX} bytes")
+    return body

@@ -74,7 +74,7 @@ async def _write_draft(
         # The refusal becomes the result. A retry would repeat costly work, and be refused again.
         return {"refusal": str(refusal), "hasBegun": draft is not None}
     finally:
-        writer.end()
+        await writer.end()
     return {"result": result, "draft": draft, "messages": writer.count}
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import logging
 import re
 from collections.abc import Awaitable, Callable
 from typing import NamedTuple
@@ -38,7 +39,7 @@ def write(answers: list[bytes], action: Callable[[DraftWriter], Awaitable[None]]
         connections.append(writer)
         while answers:
             head = (await reader.readuntil(b"\r\n\r\n")).decode()
-            numbers = {name: int(value) for name, value in re.findall(r"(\S+): (\d+)\r", head)}
+            numbers = {name: int(n) for name, n in re.findall(r"(\S+): (\d+)\r", head.lower())}
             body = json.loads(await reader.readexactly(numbers["content-length"]))
             if head.startswith("POST /prefix/draft "):
                 received.append(Received(len(connections), numbers["producer-seq"], body))
@@ -55,7 +56,7 @@ def write(answers: list[bytes], action: Callable[[DraftWriter], Awaitable[None]]
                 await writer.begin("/begin?token=secret")
                 await writer.write(lambda: action(writer))
             finally:
-                writer.end()
+                await writer.end()
 
     asyncio.run(run())
     return received
@@ -75,6 +76,18 @@ def test_batches_share_one_connection_also_through_a_proxy_that_sends_chunks() -
     received = write([chunked, ACCEPTED, ACCEPTED], two_batches)
 
     assert received == [(1, 0, ["a", "b"]), (1, 1, ["c"])]
+
+
+def test_a_draft_takes_no_proxy_loads_no_certificates_and_logs_no_token(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setenv("http_proxy", "unusable://")
+    monkeypatch.setenv("no_proxy", "")
+    monkeypatch.setenv("SSL_CERT_FILE", "/no/such/file")
+    caplog.set_level(logging.DEBUG)
+
+    assert len(write([BEGUN, ACCEPTED, ACCEPTED], two_batches)) == 2
+    assert "secret" not in caplog.text
 
 
 def test_a_batch_without_an_answer_is_repeated_under_its_number() -> None:
@@ -97,7 +110,7 @@ def test_a_batch_that_is_too_large_is_halved_and_a_single_message_is_refused() -
         (answer(404, b"no /begin?token=secret"), "with 404, and not as Stet's ingress"),
         (answer(200, b"x" * 70_000), "more than 65536 bytes"),
         (b"SSH-2.0 secret\r\n\r\n", "is not HTTP"),
-        (LOST, "has closed"),
+        (LOST, "has closed, or the answer is not HTTP"),
     ],
     ids=["page", "large", "ssh", "closed"],
 )
