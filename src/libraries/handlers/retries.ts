@@ -38,7 +38,7 @@ export function runnerOf(context: Context, retries: StepRetries, permit: Permit)
       return yield* wait(context.run(name, action, { ...retries, serde }));
     }
     for (let before: Progress | undefined; ; ) {
-      const once = recordingFailures(action, retries, before);
+      const once = () => recordFailure(context, { name, action, retries }, before);
       try {
         return yield* wait(context.run(name, once, { maxRetryAttempts: 1, serde }));
       } catch (error) {
@@ -55,20 +55,28 @@ export function runnerOf(context: Context, retries: StepRetries, permit: Permit)
   };
 }
 
-/** The last failure stays as it is, since the SDK makes it terminal. */
-function recordingFailures<T>(action: () => Promise<T>, retries: StepRetries, before?: Progress) {
-  return async (): Promise<T> => {
-    const progress = before ?? { failures: 0, refusals: 0, sinceMs: Date.now(), delayMs: 0 };
-    try {
-      return await action();
-    } catch (error) {
-      if (error instanceof TerminalError || error instanceof PauseError) throw error;
-      const after = planRetry(error, retries, progress);
-      if (after === undefined) throw error;
-      const metadata = { [RETRY_KEY]: JSON.stringify(after) };
-      throw new TerminalError(errorMessage(error), { metadata });
-    }
-  };
+interface Step<T> {
+  readonly name: string;
+  action(): Promise<T>;
+  readonly retries: StepRetries;
+}
+
+/** Runs the action once. Its last failure stays as it is, since the SDK makes that terminal. */
+async function recordFailure<T>(
+  context: Context,
+  { name, action, retries }: Step<T>,
+  before: Progress = { failures: 0, refusals: 0, sinceMs: Date.now(), delayMs: 0 },
+): Promise<T> {
+  try {
+    return await action();
+  } catch (error) {
+    if (error instanceof TerminalError || error instanceof PauseError) throw error;
+    const after = planRetry(error, retries, before);
+    if (after === undefined) throw error;
+    const message = errorMessage(error);
+    context.console.warn(`The step "${name}" runs again in ${after.delayMs} ms: ${message}`);
+    throw new TerminalError(message, { metadata: { [RETRY_KEY]: JSON.stringify(after) } });
+  }
 }
 
 /** Returns undefined if no retry is left. The defaults are those of the SDK's `run`. */

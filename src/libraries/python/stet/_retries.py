@@ -3,6 +3,7 @@
 import dataclasses
 import functools
 import json
+import logging
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -30,6 +31,7 @@ _FREE_REFUSALS_MAX = 20
 #: The metadata of a recorded failure that is retried. Its value is a `_Progress` as JSON.
 _RETRY_KEY = "stet-retry"
 _MILLISECOND = timedelta(milliseconds=1)
+_logger = logging.getLogger("stet")
 
 
 class RetryOptions(TypedDict, total=False):
@@ -82,7 +84,7 @@ def run_with_retries(
         return (yield from run_step(context, name, perform, retries))
     before: _Progress | None = None
     while True:
-        once = functools.partial(_record_failure, perform, retries, before)
+        once = functools.partial(_record_failure, name, perform, retries, before)
         try:
             return (yield from run_step(context, name, once, {"max_attempts": 1}))
         except TerminalError as error:
@@ -100,7 +102,7 @@ def run_with_retries(
 
 
 async def _record_failure(
-    perform: Perform, retries: RetryOptions, before: _Progress | None
+    name: str, perform: Perform, retries: RetryOptions, before: _Progress | None
 ) -> object:
     """The last failure stays as it is, since the SDK makes it terminal."""
     progress = before or _Progress(failures=0, refusals=0, sinceMs=int(time() * 1_000), delayMs=0)
@@ -114,6 +116,7 @@ async def _record_failure(
         if after is None:
             raise
         message = error.message if isinstance(error, RetryableError) else repr(error)
+        _logger.warning('The step "%s" runs again in %d ms: %s', name, after.delayMs, message)
         raise TerminalError(message, metadata={_RETRY_KEY: encode(after).decode()}) from error
 
 
