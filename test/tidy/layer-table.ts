@@ -8,7 +8,7 @@ const SRC_LAYERS: Readonly<Record<string, string>> = {
   core: `errors conditions messages model filter-words service-protocol journal state-machine
     records schedules api-types cluster-status`,
   platform:
-    "version.ts v8-flags.ts parse-date.ts outbound config telemetry http2 listener aws " +
+    "version.ts v8-flags.ts parse-date.ts outbound config telemetry listener aws " +
     "google object-store documents",
   security: "permissions signing auth oidc ca tls audit encryption",
   runtime:
@@ -31,7 +31,7 @@ const PROHIBITED: readonly (readonly [from: RegExp, to: RegExp])[] = [
   [/^src\/console/, /^(?!src\/core|cluster\/base)/],
 ];
 
-const [base, async] = ["cluster/base", "cluster/async"];
+const [base, async, http2] = ["cluster/base", "cluster/async", "cluster/http2"];
 const [raft, engine, transport] = ["cluster/raft", "cluster/engine", "cluster/transport"];
 const [partitioning, logStore] = ["cluster/partitioning", "cluster/log-store"];
 const [multiraft, membership] = ["cluster/multiraft", "cluster/membership"];
@@ -53,7 +53,8 @@ const CLUSTER: Readonly<Record<string, readonly string[]>> = {
   [partitioning]: [base],
   [engine]: [base],
   [logStore]: [base, async, raft, engine],
-  [transport]: [base, async, raft],
+  [http2]: [base],
+  [transport]: [base, async, http2, raft],
   [multiraft]: [base, async, raft, engine, logStore, transport],
   [membership]: [base, async, transport],
   [metadata]: [base, async, engine, transport, multiraft],

@@ -6,7 +6,7 @@
  * answered in one write.
  */
 import type { Socket } from "node:net";
-import { HpackDecoder } from "#platform/http2/hpack-decoder";
+import { HpackDecoder } from "#http2/hpack-decoder";
 import {
   CONNECTION_PREFACE,
   DEFAULT_WINDOW_BYTES,
@@ -16,7 +16,7 @@ import {
   FRAME_PAYLOAD_BYTES_MAX,
   SETTING,
   UINT31_MAX,
-} from "#platform/http2/protocol";
+} from "#http2/protocol";
 
 const SLAB_BYTES = 256 * 1024;
 const WINDOW_REFILL_BYTES = 2 ** 29;

@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import { createConnection, type Socket } from "node:net";
-import { HpackDecoder } from "#platform/http2/hpack-decoder";
+import { HpackDecoder } from "#http2/hpack-decoder";
 import {
   CONNECTION_PREFACE,
   DEFAULT_WINDOW_BYTES,
@@ -12,7 +12,7 @@ import {
   FRAME,
   FRAME_HEADER_BYTES,
   UINT31_MAX,
-} from "#platform/http2/protocol";
+} from "#http2/protocol";
 
 /** Called with the status, 0 for a stream that was reset, and whether it says when to retry. */
 export type OnStatus = (status: number, hasRetryAfter: boolean) => void;

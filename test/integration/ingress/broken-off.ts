@@ -1,11 +1,5 @@
 import { connect, type Socket } from "node:net";
-import {
-  CONNECTION_PREFACE,
-  encodeSettings,
-  FLAG,
-  FRAME,
-  HTTP2_ERROR,
-} from "#platform/http2/protocol";
+import { CONNECTION_PREFACE, encodeSettings, FLAG, FRAME, HTTP2_ERROR } from "#http2/protocol";
 import { frameBytes, uint32 } from "../invoker-transport/raw-http2.ts";
 
 /** A POST of JSON over HTTP/2 that does not end; clients of Node end it before they cancel. */

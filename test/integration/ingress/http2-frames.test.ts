@@ -4,8 +4,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Http2Server } from "#api/ingress/http2/http2-server";
 import { ByteBudget } from "#async/byte-budget";
-import { FrameParser } from "#platform/http2/frame-parser";
-import { HeaderBlockWriter } from "#platform/http2/header-block-writer";
+import { FrameParser } from "#http2/frame-parser";
+import { HeaderBlockWriter } from "#http2/header-block-writer";
 import {
   CONNECTION_PREFACE,
   encodeSettings,
@@ -13,7 +13,7 @@ import {
   FRAME,
   HTTP2_ERROR,
   UINT31_MAX,
-} from "#platform/http2/protocol";
+} from "#http2/protocol";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 import { frameBytes, uint32 } from "../invoker-transport/raw-http2.ts";

@@ -2,7 +2,7 @@
 import type { ServerHttp2Stream } from "node:http2";
 import { afterEach, describe, expect, test } from "vitest";
 import { type DelayProxy, startDelayProxy } from "#fixtures/delay-proxy";
-import { FLAG, FRAME } from "#platform/http2/protocol";
+import { FLAG, FRAME } from "#http2/protocol";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import type { Transport } from "#runtime/invoker/transport/transport";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";

@@ -2,7 +2,7 @@
 // peer may do that is unusual and legal. One connection per case.
 import { afterEach, describe, expect, test } from "vitest";
 
-import { FLAG, FRAME, HTTP2_ERROR, SETTING } from "#platform/http2/protocol";
+import { FLAG, FRAME, HTTP2_ERROR, SETTING } from "#http2/protocol";
 import { patternBytes, Recorder, until } from "./peers.ts";
 import { errorCodeOf, start, startStream, stop } from "./raw-client.ts";
 import {

@@ -3,7 +3,7 @@
 // one terminal event, and none is left over once the connection is closed.
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { FRAME } from "#platform/http2/protocol";
+import { FRAME } from "#http2/protocol";
 import { deploymentTargetOf } from "#runtime/invoker/transport/deployment-target";
 import { OwnHttp2Transport } from "#runtime/invoker/transport/own-http2/pool";
 import { TRANSPORT_DEFAULTS } from "#runtime/invoker/transport/transport-options";

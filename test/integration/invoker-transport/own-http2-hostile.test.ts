@@ -2,7 +2,7 @@
 // the fault ends what the RFC says it ends, with the error code of the RFC, and nothing else.
 import { afterEach, describe, expect, test } from "vitest";
 
-import { FLAG, FRAME, HTTP2_ERROR } from "#platform/http2/protocol";
+import { FLAG, FRAME, HTTP2_ERROR } from "#http2/protocol";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import type { Recorder } from "./peers.ts";
 import { errorCodeOf, type Started, start, startStream, stop } from "./raw-client.ts";

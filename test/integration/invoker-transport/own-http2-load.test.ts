@@ -7,7 +7,7 @@ import { join } from "node:path";
 
 import { afterEach, describe, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
-import { HTTP2_ERROR } from "#platform/http2/protocol";
+import { HTTP2_ERROR } from "#http2/protocol";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
 import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";

@@ -1,6 +1,6 @@
 /** One client of ours against one raw server: the setting of the frame-level tests. */
 
-import { FRAME } from "#platform/http2/protocol";
+import { FRAME } from "#http2/protocol";
 import { deploymentTargetOf } from "#runtime/invoker/transport/deployment-target";
 import { OwnHttp2Transport } from "#runtime/invoker/transport/own-http2/pool";
 import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";

@@ -2,8 +2,8 @@
 
 import type { Socket } from "node:net";
 
-import { FrameParser } from "#platform/http2/frame-parser";
-import { CONNECTION_PREFACE, FRAME } from "#platform/http2/protocol";
+import { FrameParser } from "#http2/frame-parser";
+import { CONNECTION_PREFACE, FRAME } from "#http2/protocol";
 import { type Peer, startRaw } from "./peers.ts";
 
 export interface SeenFrame {

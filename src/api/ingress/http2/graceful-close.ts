@@ -1,4 +1,4 @@
-import { UINT31_MAX } from "#platform/http2/protocol";
+import { UINT31_MAX } from "#http2/protocol";
 
 /** Milliseconds that a newly connected client has to send its first request. */
 const FIRST_REQUEST_MS = 500;

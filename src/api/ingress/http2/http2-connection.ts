@@ -13,14 +13,14 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { ChurningMap } from "#base/churning-map";
-import { FrameParser } from "#platform/http2/frame-parser";
+import { FrameParser } from "#http2/frame-parser";
 import {
   type FrameEvents,
   FrameReceiver,
   type PeerSettings,
   type ReceivedDataFrame,
-} from "#platform/http2/frame-receiver";
-import type { ByteRange } from "#platform/http2/output-buffer";
+} from "#http2/frame-receiver";
+import type { ByteRange } from "#http2/output-buffer";
 import {
   CONNECTION_PREFACE,
   ConnectionFault,
@@ -34,10 +34,10 @@ import {
   SETTING,
   UINT31_MAX,
   ZERO_TABLE_SIZE_UPDATE,
-} from "#platform/http2/protocol";
-import { ReceiveWindow } from "#platform/http2/receive-window";
-import { SocketWriter, type SocketWriterOwner } from "#platform/http2/socket-writer";
-import { WaitingSenders } from "#platform/http2/waiting-senders";
+} from "#http2/protocol";
+import { ReceiveWindow } from "#http2/receive-window";
+import { SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
+import { WaitingSenders } from "#http2/waiting-senders";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   EMPTY_BODY,

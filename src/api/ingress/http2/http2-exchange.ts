@@ -1,6 +1,6 @@
 import { Abandonable } from "#base/abandonable";
-import type { BufferedFramePosition } from "#platform/http2/output-buffer";
-import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#platform/http2/protocol";
+import type { BufferedFramePosition } from "#http2/output-buffer";
+import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#http2/protocol";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   EMPTY_BODY,

@@ -5,7 +5,7 @@ import {
   HTTP1_CONNECTION_FIELDS,
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
-} from "#platform/http2/head-decoder";
+} from "#http2/head-decoder";
 import { normalizeHeaderFields } from "../transport/request-fields.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { HeaderBlockWriter } from "#platform/http2/header-block-writer";
+import { HeaderBlockWriter } from "#http2/header-block-writer";
 
 /** Indexes into the HPACK static table (RFC 7541, appendix A). */
 const STATUS_NAME = 8;

@@ -1,6 +1,6 @@
 /** Repeatable flags of the form `--flag name=value`. */
 
-import { VALID_FIELD_NAME } from "#platform/http2/head-decoder";
+import { VALID_FIELD_NAME } from "#http2/head-decoder";
 import { usageError } from "../../operator/operator-error.ts";
 
 export const repeated = (text: string, before: readonly string[] = []) => [...before, text];

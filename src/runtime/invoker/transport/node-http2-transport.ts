@@ -15,7 +15,7 @@ import { backgroundScheduler, systemScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import { TIMER_DELAY_MS_MAX } from "#base/long-timer";
-import { http2ErrorName } from "#platform/http2/protocol";
+import { http2ErrorName } from "#http2/protocol";
 import { checkedDnsLookupOption } from "./address-guard.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
 import { zeroAsInfinity } from "./or-never.ts";

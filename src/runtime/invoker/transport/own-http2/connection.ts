@@ -15,14 +15,14 @@
 import { systemScheduler } from "#async/timers";
 import { ChurningMap } from "#base/churning-map";
 import type { ScheduledCall } from "#base/clock";
-import { FrameParser } from "#platform/http2/frame-parser";
+import { FrameParser } from "#http2/frame-parser";
 import {
   type FrameEvents,
   FrameReceiver,
   type PeerSettings,
   type ReceivedDataFrame,
-} from "#platform/http2/frame-receiver";
-import type { ByteRange } from "#platform/http2/output-buffer";
+} from "#http2/frame-receiver";
+import type { ByteRange } from "#http2/output-buffer";
 import {
   CONNECTION_PREFACE,
   ConnectionFault,
@@ -37,14 +37,10 @@ import {
   SETTING,
   UINT31_MAX,
   ZERO_TABLE_SIZE_UPDATE,
-} from "#platform/http2/protocol";
-import { ReceiveWindow } from "#platform/http2/receive-window";
-import {
-  type ByteSocket,
-  SocketWriter,
-  type SocketWriterOwner,
-} from "#platform/http2/socket-writer";
-import { WaitingSenders } from "#platform/http2/waiting-senders";
+} from "#http2/protocol";
+import { ReceiveWindow } from "#http2/receive-window";
+import { type ByteSocket, SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
+import { WaitingSenders } from "#http2/waiting-senders";
 import { describeNetworkError, TransportError, type TransportErrorCode } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { KeepAlive } from "./keep-alive.ts";

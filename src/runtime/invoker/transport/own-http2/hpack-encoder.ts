@@ -3,7 +3,7 @@
  * and static fields) are encoded once, and then copied.
  */
 
-import { HeaderBlockWriter, InvalidHeadError } from "#platform/http2/header-block-writer";
+import { HeaderBlockWriter, InvalidHeadError } from "#http2/header-block-writer";
 import type { TransportRequest } from "../transport.ts";
 
 /** Maximum of cached heads. When the cache is full, it is cleared. */

@@ -9,7 +9,7 @@
 
 import { systemScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
-import { InvalidHeadError } from "#platform/http2/header-block-writer";
+import { InvalidHeadError } from "#http2/header-block-writer";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import {
   type RequestStream,

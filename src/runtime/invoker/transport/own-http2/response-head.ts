@@ -4,7 +4,7 @@ import {
   HTTP1_CONNECTION_FIELDS,
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
-} from "#platform/http2/head-decoder";
+} from "#http2/head-decoder";
 import type { ResponseHeaders } from "../transport.ts";
 
 /** A decoded header block: the head of a response, an interim head, or trailers. */

@@ -10,7 +10,7 @@ import {
   type TLSSocket,
 } from "node:tls";
 
-import type { ByteSocket } from "#platform/http2/socket-writer";
+import type { ByteSocket } from "#http2/socket-writer";
 import { checkedDnsLookupOption } from "../address-guard.ts";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import { connectToProxy, isForwardingProxy, ProxyTunnel } from "../proxy-tunnel.ts";

@@ -12,10 +12,10 @@
  * S3 received bytes return to both windows once, when the handler has had them or never will.
  */
 
-import type { ReceivedDataFrame } from "#platform/http2/frame-receiver";
-import type { BufferedFramePosition } from "#platform/http2/output-buffer";
-import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR, http2ErrorName } from "#platform/http2/protocol";
-import { nextReceiveWindowBytes } from "#platform/http2/receive-window";
+import type { ReceivedDataFrame } from "#http2/frame-receiver";
+import type { BufferedFramePosition } from "#http2/output-buffer";
+import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR, http2ErrorName } from "#http2/protocol";
+import { nextReceiveWindowBytes } from "#http2/receive-window";
 import {
   type RequestStream,
   type StreamHandlers,

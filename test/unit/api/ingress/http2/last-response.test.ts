@@ -3,13 +3,7 @@ import { Duplex } from "node:stream";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Http2Server } from "#api/ingress/http2/http2-server";
 import { ByteBudget } from "#async/byte-budget";
-import {
-  CONNECTION_PREFACE,
-  encodeSettings,
-  FLAG,
-  FRAME,
-  goawayPayload,
-} from "#platform/http2/protocol";
+import { CONNECTION_PREFACE, encodeSettings, FLAG, FRAME, goawayPayload } from "#http2/protocol";
 import { frameBytes } from "../../../../integration/invoker-transport/raw-http2.ts";
 import { FAKE_CLOCK, LOCAL_CLIENT } from "../support.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { InvalidHeadError } from "#platform/http2/header-block-writer";
-import { HpackDecoder } from "#platform/http2/hpack-decoder";
+import { InvalidHeadError } from "#http2/header-block-writer";
+import { HpackDecoder } from "#http2/hpack-decoder";
 import { HpackEncoder } from "#runtime/invoker/transport/own-http2/hpack-encoder";
 import type { TransportRequest } from "#runtime/invoker/transport/transport";
 

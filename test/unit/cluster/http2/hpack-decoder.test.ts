@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
-import { HpackDecoder } from "#platform/http2/hpack-decoder";
-import { ConnectionFault } from "#platform/http2/protocol";
+import { HpackDecoder } from "#http2/hpack-decoder";
+import { ConnectionFault } from "#http2/protocol";
 import { HpackEncoder } from "#runtime/invoker/transport/own-http2/hpack-encoder";
 
 type Pairs = readonly (readonly [string, string])[];

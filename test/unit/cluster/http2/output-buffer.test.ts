@@ -4,9 +4,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
-import { FrameParser } from "#platform/http2/frame-parser";
-import { type BufferedFramePosition, OutputBuffer } from "#platform/http2/output-buffer";
-import { FLAG, FRAME } from "#platform/http2/protocol";
+import { FrameParser } from "#http2/frame-parser";
+import { type BufferedFramePosition, OutputBuffer } from "#http2/output-buffer";
+import { FLAG, FRAME } from "#http2/protocol";
 
 type Action =
   | { readonly kind: "data"; readonly stream: number; readonly bytes: number }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 
-import { FloodGuard } from "#platform/http2/flood-guard";
+import { FloodGuard } from "#http2/flood-guard";
 
 function spendUntilRefused(guard: FloodGuard, most: number): number {
   for (let spent = 0; spent < most; spent += 1) {

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
-import { type Frame, FrameParser } from "#platform/http2/frame-parser";
+import { type Frame, FrameParser } from "#http2/frame-parser";
 
 interface PlainFrame {
   readonly type: number;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nextReceiveWindowBytes, ReceiveWindow } from "#platform/http2/receive-window";
+import { nextReceiveWindowBytes, ReceiveWindow } from "#http2/receive-window";
 
 const KIBIBYTE = 1024;
 const MEBIBYTE = 1024 * KIBIBYTE;

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 
-import { decodeHuffman } from "#platform/http2/hpack-huffman";
+import { decodeHuffman } from "#http2/hpack-huffman";
 
 function decodeHex(hex: string): string {
   const source = Buffer.from(hex.replaceAll(" ", ""), "hex");
