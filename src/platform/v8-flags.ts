@@ -19,6 +19,9 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Disable pretenuring. After one burst of load, V8 would treat the objects of all later calls as
   // long-lived.
   ["--allocation-site-pretenuring", "--no-allocation-site-pretenuring"],
+  // Keep optimized code through a quiet spell. The collections of an idle heap would drop the
+  // shapes of all short-lived objects, and with them the code of every call.
+  ["--memory-reducer-favors-memory", "--no-memory-reducer-favors-memory"],
 ];
 
 /** Sets the tuned flags. Call this once the process has loaded the code that it needs. */
