@@ -74,6 +74,7 @@ export interface IngressOptions {
   readonly catchUp?: RouteEnvironment["catchUp"];
   readonly partitions: PartitionClient;
   readonly leaders: RouteEnvironment["leaders"];
+  readonly knownLeaders?: RouteEnvironment["knownLeaders"];
   /** Paces new calls. Without it, every call starts immediately. */
   readonly admission?: AdmissionControl | undefined;
   readonly random: Random;
@@ -363,6 +364,7 @@ function requestHandlerOf(
       tracer: options.tracer,
       problemOfScope: options.problemOfScope,
       leaders: options.leaders,
+      knownLeaders: options.knownLeaders,
     },
     concurrentRequestsMax: limits.concurrentRequestsMax,
     waitMsOf: rate && ((client) => rates.waitMsOf(client, rate)),

@@ -20,6 +20,10 @@ export function openIngress(parts: NodeWithFeatures): Ingress {
     catchUp: parts.registrySync.catchUp,
     partitions: host,
     leaders: host,
+    knownLeaders: {
+      nodeId: cluster.membership.self.nodeId,
+      byPartition: () => host.allPartitionIds.map((id) => host.processor(id)?.log.leaderNode),
+    },
     admission: parts.admission,
     random: world.random,
     clock: world.clock,

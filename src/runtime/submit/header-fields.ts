@@ -60,6 +60,7 @@ export function buildHandlerHeaders(
       case "host":
       case "idempotency-key":
       case "idempotency-expires":
+      case "stet-leaders":
       // Callers may not set these two headers, which Stet adds to the calls that schedules make.
       case "stet-schedule":
       case "stet-due":

@@ -21,6 +21,7 @@ import type { FindProviderToken } from "#security/auth/without-credentials";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import type { IngressRequest } from "./ingress-request.ts";
+import type { KnownLeaders } from "./leaders-header.ts";
 
 /**
  * Accepts connections from handler processes that dial in to Stet, instead of Stet connecting to
@@ -92,6 +93,7 @@ export interface RouteEnvironment {
    * before they are stored. It is not restricted by the request's token.
    */
   readonly leaders: RecordGatePartitions;
+  readonly knownLeaders?: KnownLeaders | undefined;
   /** Paces new calls. Without it, every call starts immediately. */
   readonly admission?: AdmissionControl | undefined;
   readonly random: Random;

@@ -20,6 +20,7 @@ import { overloadedError } from "#runtime/submit/routing-failure";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
 import { credentialsToRedact, type IngressRequest, readBodyThen } from "./ingress-request.ts";
+import { LEADERS_HEADER, withLeadersHeader } from "./leaders-header.ts";
 import { findQueryParameter } from "./query-parameters.ts";
 import { ingressErrorResponse, resultResponse, sendAcknowledgementResponse } from "./responses.ts";
 
@@ -92,7 +93,12 @@ function submit(
     environment,
   );
   const turn = environment.admission?.enterCall(payload.length);
-  return (turn?.then(send) ?? send()).then((reply) => answerOf(reply, admitted.entry));
+  const answer = (turn?.then(send) ?? send()).then((reply) => answerOf(reply, admitted.entry));
+  const { knownLeaders, limits } = environment;
+  // A restricted token may belong to a tenant, who must not learn the layout of the cluster.
+  const isAsked = findHeader(headers, LEADERS_HEADER) !== undefined && limits === undefined;
+  if (!isAsked || knownLeaders === undefined) return answer;
+  return answer.then((response) => withLeadersHeader(response, knownLeaders));
 }
 
 function startOf({ query }: IngressRequest, clock: Clock): number | undefined {

@@ -1,7 +1,7 @@
 /** A registry, a partition and an exchange that exist only in memory. */
 
 import { answerRequest } from "#api/ingress/answer-request";
-import type { Route } from "#api/ingress/http/environment";
+import type { Route, RouteEnvironment } from "#api/ingress/http/environment";
 import type { IngressMetrics } from "#api/ingress/ingress-metrics";
 import { RequestHandler } from "#api/ingress/request-handler";
 import { PortReaderQuotas } from "#api/ingress/streams/port-shares";
@@ -223,6 +223,7 @@ export interface HarnessOptions {
   readonly concurrentRequestsMax?: number;
   readonly metrics?: IngressMetrics;
   readonly admission?: AdmissionControl;
+  readonly environment?: Partial<RouteEnvironment>;
 }
 
 /** A request handler with everything around it faked. */
@@ -255,6 +256,7 @@ export class Harness {
         limits: undefined,
         takesIngestion: true,
         features: { scopes: true, scopedVirtualObjects: true, ...options.features },
+        ...options.environment,
       },
       concurrentRequestsMax: options.concurrentRequestsMax,
       answers: this.answers,
