@@ -2,6 +2,10 @@ import { copyBytes, ON_HEAP_BYTES_MAX } from "./copy-bytes.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const SHORT_STRING_LENGTH = 48;
+/** Holds a reusable array of character codes for each length of a short string. */
+const CODES_BY_LENGTH = Array.from({ length: SHORT_STRING_LENGTH + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
 
 /**
  * Thrown for bytes or JSON that violate their format, because of damage, a newer format or a faulty
@@ -149,32 +153,19 @@ export class ByteReader {
   }
 
   /**
-   * Decodes ASCII eight characters at a time, since each concatenation allocates an object that
-   * must be flattened later.
+   * Decodes ASCII with a single `fromCharCode`, which makes a flat string. Each concatenation would
+   * allocate an object that must be flattened later.
    */
   #readShort(start: number, end: number): string {
     const bytes = this.#bytes;
-    let text = "";
+    const codes = CODES_BY_LENGTH[end - start] as number[];
     let bits = 0;
-    let i = start;
-    for (; i + 8 <= end; i += 8) {
-      const a = bytes[i] as number;
-      const b = bytes[i + 1] as number;
-      const c = bytes[i + 2] as number;
-      const d = bytes[i + 3] as number;
-      const e = bytes[i + 4] as number;
-      const f = bytes[i + 5] as number;
-      const g = bytes[i + 6] as number;
-      const h = bytes[i + 7] as number;
-      bits |= a | b | c | d | e | f | g | h;
-      text += String.fromCharCode(a, b, c, d, e, f, g, h);
-    }
-    for (; i < end; i++) {
-      const byte = bytes[i] as number;
+    for (let i = 0; i < codes.length; i++) {
+      const byte = bytes[start + i] as number;
       bits |= byte;
-      text += String.fromCharCode(byte);
+      codes[i] = byte;
     }
-    return bits < 0x80 ? text : decodeUtf8(bytes.subarray(start, end));
+    return bits < 0x80 ? String.fromCharCode(...codes) : decodeUtf8(bytes.subarray(start, end));
   }
 
   /** Skips the value of an unknown field. */
