@@ -11,6 +11,11 @@ import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
 import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 import { readToolRequest } from "./tool-request.ts";
 
+interface ServiceAndCaller {
+  readonly service: string;
+  readonly caller: Caller;
+}
+
 interface Registered {
   readonly service: NodeRpcService;
   readonly handler: NodeCallHandler;
@@ -45,8 +50,17 @@ export class LocalServices {
    *
    * Rejects with `SERVICE_UNKNOWN`, `CALLER_REFUSED`, `INVALID_REQUEST`, or as the handler does.
    */
-  async run(
-    { service: name, caller }: { readonly service: string; readonly caller: Caller },
+  run(target: ServiceAndCaller, payload: Uint8Array, call: IncomingCall): Promise<Uint8Array> {
+    // An async function would wrap the handler's promise in another, for every forwarded call.
+    try {
+      return this.#start(target, payload, call);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #start(
+    { service: name, caller }: ServiceAndCaller,
     payload: Uint8Array,
     call: IncomingCall,
   ): Promise<Uint8Array> {
@@ -64,8 +78,8 @@ export class LocalServices {
       this.witness?.refused({ operation, connection });
       throw refusal;
     }
+    if (operation.callers === "members") return handler(payload, caller.nodeId, call);
     const run = () => handler(payload, caller.nodeId, call);
-    if (operation.callers === "members") return run();
     const request = readToolRequest(operation, payload);
     // Do not audit requests from cluster members: they only forward requests that their admin API
     // has already audited.

@@ -220,7 +220,7 @@ export class RelayedTransport implements NodeTransport {
     return route === undefined || this.#inner.isAlive(nodeId) ? undefined : route;
   }
 
-  async #callThrough(
+  #callThrough(
     relayNode: number,
     target: { readonly nodeId: number; readonly service: string },
     call: { readonly payload: Uint8Array; readonly options: NodeCallOptions },
@@ -229,11 +229,10 @@ export class RelayedTransport implements NodeTransport {
     const { payload, options } = call;
     const relayed = { hello, targetNode: target.nodeId, service: target.service, payload };
     const relay = { nodeId: relayNode, service: RELAY_FORWARD_SERVICE };
-    try {
-      return await this.#inner.call(relay, encode(relayedCallCodec, relayed), options);
-    } catch (error) {
+    // With `await`, this frame would retain the payload for as long as the call waits.
+    return this.#inner.call(relay, encode(relayedCallCodec, relayed), options).catch((error) => {
       throw isRelayUnsupported(error) ? unreachable(target.nodeId, relayNode) : error;
-    }
+    });
   }
 
   async #ping(relayNode: number, nodeId: number): Promise<number> {

@@ -4,6 +4,7 @@
  */
 
 import { ByteReader } from "#base/byte-reader";
+import { ByteWriter } from "#base/byte-writer";
 import {
   bool,
   bytes,
@@ -191,6 +192,18 @@ export const forwardedRequestCodec: Codec<ForwardedRequest> = message<ForwardedR
   request: field(3, requestCodec),
 });
 
+/**
+ * Encodes requests and responses, which the transport copies at once, without a buffer for each.
+ * They stay apart from the chunks of `encodeToSharedChunk`, which log records retain for longer.
+ */
+const transientWriter = new ByteWriter(64 * 1024);
+
+/** Do not keep the result, which retains up to 64 KiB. */
+export function encodeForwardedRequest(request: ForwardedRequest): Uint8Array {
+  forwardedRequestCodec.write(transientWriter.cutTo(0), request);
+  return transientWriter.finishShared();
+}
+
 export const outboxDeliveryCodec: Codec<OutboxDelivery> = message<OutboxDelivery>({
   partitionId: field(1, uint),
   command: field(2, deliverCommandCodec),
@@ -239,8 +252,11 @@ const notLeaderCodec = message<NotLeaderResponse>({
 });
 const refusalCodec = message<Refusal>({ code: field(1, string), message: field(2, string) });
 
+/** Do not keep the result, which retains up to 64 KiB. */
 export function encodeLeaderResponse<T>(codec: Codec<T>, value: T): Uint8Array {
-  return encodeTagged(ANSWERED, codec, value);
+  transientWriter.cutTo(0).writeVarint(ANSWERED);
+  codec.write(transientWriter, value);
+  return transientWriter.finishShared();
 }
 
 export function encodeNotLeader(notLeader: NotLeaderResponse): Uint8Array {

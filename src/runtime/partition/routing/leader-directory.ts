@@ -16,6 +16,8 @@ export interface LeaderDirectoryOptions {
   replicaOf(partitionId: number): LocalReplica | undefined;
 }
 
+export const NONE_TRIED: ReadonlySet<number> = new Set();
+
 /** The leaders of partitions, as far as this node knows; every entry is a hint. */
 export class LeaderDirectory {
   readonly #options: LeaderDirectoryOptions;

@@ -7,7 +7,7 @@ import type { WaitingCaller } from "../caller.ts";
 import { requestAbortedError } from "../leadership/refusals.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { decodeLeaderResponse } from "./call-codec.ts";
-import type { LeaderDirectory } from "./leader-directory.ts";
+import { type LeaderDirectory, NONE_TRIED } from "./leader-directory.ts";
 import { LeaderWaitBudget } from "./leader-waits.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
@@ -103,7 +103,7 @@ export class LeaderRoute {
     const { clock, directory, observer } = this.#options;
     const { partitionId, leaderTimeoutMs: timeoutMs = LEADER_WAIT_MS } = task;
     let lostAtMs: number | undefined;
-    const tried = new Set<number>();
+    let tried = NONE_TRIED;
     let giveUpAtMs = clock.monotonicMs() + timeoutMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
@@ -123,14 +123,13 @@ export class LeaderRoute {
         isNew = false;
         const hasReplica = directory.hasReplica(partitionId);
         delayMs = Math.min(2 * delayMs, hasReplica ? RETRY_DELAY_MAX_MS : POLL_DELAY_MAX_MS);
-        tried.clear();
+        tried = NONE_TRIED;
         continue;
       }
-      tried.add(node);
       const startedAtMs = clock.monotonicMs();
       let answer: T | Missed;
       try {
-        answer = await this.#tryNode(task, node);
+        answer = await this.#tryNode(task, node, startedAtMs);
       } catch (error) {
         // If an earlier try may have taken effect, passing on this refusal would wrongly say that
         // nothing happened. Keep retrying until there is a reply.
@@ -140,13 +139,14 @@ export class LeaderRoute {
         }
         await directory.wait(partitionId, delayMs);
         delayMs = Math.min(2 * delayMs, RETRY_DELAY_MAX_MS);
-        tried.clear();
+        tried = NONE_TRIED;
         continue;
       }
       if (answer !== UNANSWERED && answer !== LOST) {
         if (lostAtMs !== undefined) observer.onLeaderFound(startedAtMs - lostAtMs);
         return answer;
       }
+      tried = new Set(tried).add(node);
       isDoubtful ||= answer === LOST;
       task.onRepeated();
       observer.onRerouted("not_leader");
@@ -155,7 +155,7 @@ export class LeaderRoute {
       isNew = false;
       giveUpAtMs = clock.monotonicMs() + timeoutMs;
       delayMs = RETRY_DELAY_MS;
-      tried.clear();
+      tried = NONE_TRIED;
     }
   }
 
@@ -173,8 +173,9 @@ export class LeaderRoute {
     return this.#waits.hold(partitionId, callBytes, directory.wait(partitionId, delayMs));
   }
 
-  #tryNode<T>(task: LeaderOperation<T>, node: number): Promise<T | Missed> {
-    return node === this.#options.nodeId ? this.#runHere(task) : this.#forward(task, node);
+  #tryNode<T>(task: LeaderOperation<T>, node: number, startedAtMs: number): Promise<T | Missed> {
+    if (node === this.#options.nodeId) return this.#runHere(task);
+    return this.#forward(task, node, startedAtMs);
   }
 
   async #runHere<T>(task: LeaderOperation<T>): Promise<T | Missed> {
@@ -188,37 +189,47 @@ export class LeaderRoute {
     }
   }
 
-  async #forward<T>(task: LeaderOperation<T>, node: number): Promise<T | Missed> {
-    const { calls, clock, directory, observer } = this.#options;
-    const { partitionId, service, codec, signal, caller } = task;
-    const startedAtMs = clock.monotonicMs();
+  async #forward<T>(
+    task: LeaderOperation<T>,
+    node: number,
+    startedAtMs: number,
+  ): Promise<T | Missed> {
+    const { clock, directory, observer } = this.#options;
+    const { partitionId } = task;
+    let outcome: Parameters<RoutingObserver["onForwardFinished"]>[0] = "refused";
     observer.onForwarded();
-    const finish = (outcome: Parameters<RoutingObserver["onForwardFinished"]>[0]) =>
-      observer.onForwardFinished(outcome, clock.monotonicMs() - startedAtMs);
     try {
-      const bytes = await calls.call({ nodeId: node, service }, task.payload(), { signal, caller });
-      const answer = decodeLeaderResponse(codec, bytes, partitionId);
+      const answer = decodeLeaderResponse(task.codec, await this.#send(task, node), partitionId);
       if ("value" in answer) {
         directory.learn(partitionId, node);
-        finish("answered");
+        outcome = "answered";
         return answer.value;
       }
       const { leaderNode, wasTaken } = answer.notLeader;
       directory.forget(partitionId, node);
       if (leaderNode !== undefined && leaderNode !== node) directory.learn(partitionId, leaderNode);
-      finish("not-leader");
+      outcome = "not-leader";
       return wasTaken ? LOST : UNANSWERED;
     } catch (error) {
-      if (error instanceof ClusterError && error.code === "CALL_ABANDONED") {
-        finish("abandoned");
+      if (!(error instanceof ClusterError) || error.code === "OVERLOADED") {
+        throw refusalOf(error, partitionId);
+      }
+      if (error.code === "CALL_ABANDONED") {
+        outcome = "abandoned";
         throw requestAbortedError();
       }
-      const isUnanswered = error instanceof ClusterError && error.code !== "OVERLOADED";
-      finish(isUnanswered ? "unreachable" : "refused");
-      if (!isUnanswered) throw refusalOf(error, partitionId);
+      outcome = "unreachable";
       directory.forget(partitionId, node);
       return error.code === "SERVICE_UNKNOWN" ? UNANSWERED : LOST;
+    } finally {
+      observer.onForwardFinished(outcome, clock.monotonicMs() - startedAtMs);
     }
+  }
+
+  /** This is apart from `#forward`, whose frame would retain the payload while the call waits. */
+  #send<T>(task: LeaderOperation<T>, nodeId: number): Promise<Uint8Array> {
+    const { service, signal, caller } = task;
+    return this.#options.calls.call({ nodeId, service }, task.payload(), { signal, caller });
   }
 }
 

@@ -22,7 +22,7 @@ import {
   type DigestRequest,
   digestReplyCodec,
   digestRequestCodec,
-  forwardedRequestCodec,
+  encodeForwardedRequest,
   PARTITION_SERVICES,
 } from "./call-codec.ts";
 import { LeaderDirectory } from "./leader-directory.ts";
@@ -173,8 +173,7 @@ export class PartitionRouter {
       service: PARTITION_SERVICES.request,
       codec: partitionReplyCodec,
       runHere: (processor) => processor.submit(current, deduplicationId, caller),
-      payload: () =>
-        encode(forwardedRequestCodec, { partitionId, deduplicationId, request: current }),
+      payload: () => encodeForwardedRequest({ partitionId, deduplicationId, request: current }),
       onRepeated: () => {
         current = withoutFreshFlag(current);
       },

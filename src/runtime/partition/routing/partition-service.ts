@@ -77,7 +77,7 @@ export class PartitionRpcService {
         call.onAbandoned(() => caller.abort());
         const request = decode(query.request, payload);
         const context = { node: this.#options.node, callerNodeId, signal: caller.signal };
-        return this.#asLeader(request.partitionId, query.answer, (processor) =>
+        return this.#answer(request.partitionId, query.answer, (processor) =>
           query.find(request, { ...context, processor }),
         );
       });
@@ -132,16 +132,18 @@ export class PartitionRpcService {
     if (known !== undefined) return Promise.resolve(known);
     const waiting = name === undefined ? caller : this.#answers.outwait(caller);
     const isKept = name !== undefined && (deduplicationId !== "" || isOneCall(received));
-    return this.#asLeader(partitionId, partitionReplyCodec, async (processor) => {
+    return this.#asLeader(partitionId, async (processor) => {
       const { metrics } = this.#options;
       try {
         const reply = await processor.submit(request, deduplicationId, waiting);
-        if (isKept) this.#answers.keep(name, reply);
+        const response = isKept
+          ? this.#answers.keep(name, reply)
+          : encodeLeaderResponse(partitionReplyCodec, reply);
         metrics.onRequest(partitionId, "completed");
-        return reply;
+        return response;
       } catch (error) {
         metrics.onRequest(partitionId, requestOutcomeOfError(error));
-        throw error;
+        return this.#responseOfError(error, processor);
       }
     });
   }
@@ -149,7 +151,7 @@ export class PartitionRpcService {
   #deliver(payload: Uint8Array): Promise<Uint8Array> {
     const { partitionId, command } = decode(outboxDeliveryCodec, payload);
     checkOutboxDelivery(command);
-    return this.#asLeader(partitionId, outboxDeliveryResponseCodec, (processor) => {
+    return this.#answer(partitionId, outboxDeliveryResponseCodec, (processor) => {
       const { promise, resolve } = Promise.withResolvers<OutboxDeliveryResponse>();
       const isTaken = processor.deliver(command, {
         onApplied: (cut) => resolve({ isApplied: true, cut }),
@@ -172,23 +174,40 @@ export class PartitionRpcService {
     return new Uint8Array(0);
   }
 
-  async #asLeader<T>(
+  /** Responds with the result of `run`, if this node leads the partition. */
+  #answer<T>(
     partitionId: number,
     codec: Codec<T>,
     run: (processor: PartitionProcessor) => Promise<T>,
   ): Promise<Uint8Array> {
+    return this.#asLeader(partitionId, async (processor) => {
+      try {
+        return encodeLeaderResponse(codec, await run(processor));
+      } catch (error) {
+        return this.#responseOfError(error, processor);
+      }
+    });
+  }
+
+  #asLeader(
+    partitionId: number,
+    respond: (processor: PartitionProcessor) => Promise<Uint8Array>,
+  ): Promise<Uint8Array> {
     const processor = this.#options.processor(partitionId);
-    if (processor !== undefined && !processor.isLeader && this.#isTakingOver(processor)) {
-      await this.#options.directory.wait(partitionId, TAKEOVER_WAIT_MS);
+    if (processor?.isLeader === true) return respond(processor);
+    if (processor === undefined || !this.#isTakingOver(processor)) {
+      return Promise.resolve(this.#notLeader(processor));
     }
-    if (processor?.isLeader !== true) return this.#notLeader(processor);
-    try {
-      return encodeLeaderResponse(codec, await run(processor));
-    } catch (error) {
-      if (isLeaderRefusal(error)) return encodeLeaderRefusal(error);
-      if (error instanceof ServerError) return this.#notLeader(processor, true);
-      throw error;
-    }
+    return this.#options.directory
+      .wait(partitionId, TAKEOVER_WAIT_MS)
+      .then(() => (processor.isLeader ? respond(processor) : this.#notLeader(processor)));
+  }
+
+  /** Encodes a refusal or the loss of leadership, and rethrows any other error. */
+  #responseOfError(error: unknown, processor: PartitionProcessor): Uint8Array {
+    if (isLeaderRefusal(error)) return encodeLeaderRefusal(error);
+    if (error instanceof ServerError) return this.#notLeader(processor, true);
+    throw error;
   }
 
   /** True between the election and the moment when all earlier records are applied. */

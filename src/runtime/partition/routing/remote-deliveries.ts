@@ -8,7 +8,7 @@ import {
   outboxDeliveryResponseCodec,
   PARTITION_SERVICES,
 } from "./call-codec.ts";
-import type { LeaderDirectory } from "./leader-directory.ts";
+import { type LeaderDirectory, NONE_TRIED } from "./leader-directory.ts";
 
 /** Sends messages of an outbox to leaders on other nodes. */
 export class RemoteOutboxSender {
@@ -25,7 +25,7 @@ export class RemoteOutboxSender {
   /** Sends messages to the likely leader of a partition. Returns false if no candidate is left. */
   deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryCallbacks): boolean {
     const tried = this.#tried.get(partitionId);
-    const node = this.#directory.candidate(partitionId, tried ?? NONE);
+    const node = this.#directory.candidate(partitionId, tried ?? NONE_TRIED);
     if (node === undefined) {
       this.#tried.delete(partitionId);
       return false;
@@ -69,5 +69,3 @@ export class RemoteOutboxSender {
     outcome.onLost();
   }
 }
-
-const NONE: ReadonlySet<number> = new Set();

@@ -15,9 +15,12 @@ const COUNT_MAX = 4_096;
 const BYTES_MAX = 8 * 1024 * 1024;
 
 interface KeptAnswer {
+  readonly name: string;
   readonly bytes: Uint8Array;
   readonly atMs: number;
   readonly scope: string | undefined;
+  older: KeptAnswer | undefined;
+  newer: KeptAnswer | undefined;
 }
 
 /**
@@ -28,8 +31,13 @@ interface KeptAnswer {
 export class ReplyCache {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
-  /** Cached replies, oldest first. */
   readonly #answers = new Map<string, KeptAnswer>();
+  /**
+   * The replies also form a list by age. Finding the first entry of the map would have to skip
+   * thousands of deleted ones for each reply.
+   */
+  #oldest: KeptAnswer | undefined;
+  #newest: KeptAnswer | undefined;
   #bytes = 0;
 
   constructor({ clock, scheduler }: { readonly clock: Clock; readonly scheduler: Scheduler }) {
@@ -62,18 +70,24 @@ export class ReplyCache {
     return this.#answers.get(name)?.bytes;
   }
 
-  keep(name: string, reply: PartitionReply): void {
+  /** Caches a reply, and returns its encoded response. */
+  keep(name: string, reply: PartitionReply): Uint8Array {
     const atMs = this.#clock.monotonicMs();
-    const bytes = encodeLeaderResponse(partitionReplyCodec, reply);
+    const bytes = encodeLeaderResponse(partitionReplyCodec, reply).slice();
     this.#forget(name);
     const scope = reply.kind === "result" ? reply.target?.scope : undefined;
-    this.#answers.set(name, { bytes, atMs, scope });
+    const answer = { name, bytes, atMs, scope, older: this.#newest, newer: undefined };
+    if (this.#newest === undefined) this.#oldest = answer;
+    else this.#newest.newer = answer;
+    this.#newest = answer;
+    this.#answers.set(name, answer);
     this.#bytes += bytes.length;
-    for (const [oldest, answer] of this.#answers) {
+    while (this.#oldest !== undefined) {
       const isFull = this.#answers.size > COUNT_MAX || this.#bytes > BYTES_MAX;
-      if (!isFull && answer.atMs + KEPT_MS > atMs) return;
-      this.#forget(oldest);
+      if (!isFull && this.#oldest.atMs + KEPT_MS > atMs) break;
+      this.#forget(this.#oldest.name);
     }
+    return bytes;
   }
 
   forgetDestroyed(isDestroyed: IsScopeKeyDestroyed): void {
@@ -85,5 +99,10 @@ export class ReplyCache {
     if (answer === undefined) return;
     this.#answers.delete(name);
     this.#bytes -= answer.bytes.length;
+    const { older, newer } = answer;
+    if (older === undefined) this.#oldest = newer;
+    else older.newer = newer;
+    if (newer === undefined) this.#newest = older;
+    else newer.older = older;
   }
 }

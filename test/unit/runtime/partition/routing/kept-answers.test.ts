@@ -47,6 +47,20 @@ describe("answers of calls", () => {
     expect(answers.find("19")).toBeDefined();
   });
 
+  test("leave in the order of their latest reply, and own their memory", () => {
+    const answers = answersAt(() => 0);
+    for (const name of ["a", "b", "c", "b", "b", "a"]) answers.keep(name, resultOf(1));
+    const left = () => ["a", "b", "c"].filter((name) => answers.find(name) !== undefined);
+    for (let i = 0; i < 4_094; i++) answers.keep(`${i}`, resultOf(1));
+    expect(left()).toEqual(["a", "b"]);
+
+    const response = answers.keep("last", resultOf(1));
+
+    expect(left()).toEqual(["a"]);
+    expect(answers.find("last")).toBe(response);
+    expect(response.buffer.byteLength).toBe(response.length);
+  });
+
   test("are kept only where the tables keep nothing", () => {
     const answers = answersAt(() => 0);
 
