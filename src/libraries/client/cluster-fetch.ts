@@ -11,7 +11,7 @@ export interface ClusterFetchOptions {
 }
 
 const LEADERS_HEADER = "stet-leaders";
-/** Only one request per node in this time asks for the leaders, so the others cost nothing extra. */
+/** Only one request per node in this time asks for the leaders. The others cost nothing extra. */
 const ASK_INTERVAL_MS = 1_000;
 const AVOID_MS = 10_000;
 
