@@ -21,7 +21,9 @@ import { Peer } from "./peer.ts";
 import { unreachableError } from "./peer-dialer.ts";
 import type { PeerFailureReport } from "./peer-gossip.ts";
 import { PendingCalls } from "./pending-calls.ts";
+import { acceptRaftStream } from "./raft-stream.ts";
 import type { RaftMessageHandler } from "./raft-transport.ts";
+import { beginsSingleStream } from "./single-stream.ts";
 import { SnapshotStreamSender } from "./snapshot-sender.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 import type { ToolCallAuditor } from "./tool-call-auditor.ts";
@@ -45,10 +47,9 @@ const BUSY_SHARE_MIN = 0.4;
 const BUSY_MS_MIN = 5_000;
 
 /**
- * Implements the node transport over gRPC streams, with one connection per peer, direction and
- * purpose.
+ * Implements the node transport over gRPC streams, with one connection per peer and direction.
  *
- * All frames for a peer from one event loop turn are sent as one message per stream. A node without
+ * All frames for a peer from one event loop turn are sent as one message. A node without
  * peers neither loads grpc-js nor opens connections.
  */
 export class GrpcNodeTransport implements NodeTransport {
@@ -63,6 +64,8 @@ export class GrpcNodeTransport implements NodeTransport {
   readonly #removed = new Set<number>();
   readonly #listeners = new Set<(change: PeerChange) => void>();
   readonly #sending = new Set<SnapshotSending>();
+  /** The connections that do not belong to grpc-js. */
+  readonly #sockets = new Set<Duplex>();
   readonly #sendTurn = new Semaphore(1);
   #identity: NodeIdentity;
   #raftHandler: RaftMessageHandler | undefined;
@@ -135,6 +138,13 @@ export class GrpcNodeTransport implements NodeTransport {
       socket.destroy();
       return;
     }
+    const first: Buffer | null = socket.read();
+    if (first !== null && beginsSingleStream(first)) {
+      this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
+      acceptRaftStream(socket, first, this.#inbound);
+      return;
+    }
+    if (first !== null) socket.unshift(first);
     this.#acceptor ??= this.#loadGrpc().then((grpc) => new GrpcAcceptor(grpc, this.#inbound));
     this.#acceptor.then(
       (acceptor) => (this.#isClosed ? socket.destroy() : acceptor.accept(socket)),
@@ -243,6 +253,7 @@ export class GrpcNodeTransport implements NodeTransport {
     this.#listeners.clear();
     for (const { sender } of this.#sending) sender?.abort(closed());
     for (const peer of this.#peers.values()) peer.close(closed);
+    for (const socket of this.#sockets) socket.destroy();
     this.#addresses.close(closed);
     this.#localCalls.rejectAll(closed);
     const acceptor = await this.#acceptor?.catch(() => undefined);

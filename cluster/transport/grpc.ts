@@ -1,6 +1,6 @@
 /**
  * Wraps grpc-js, which no other file uses. It dials and accepts connections that carry one stream
- * each.
+ * each. Between nodes of this version, the Raft stream goes through `raft-stream.ts` instead.
  *
  * The library is loaded when the first connection is made or accepted, so that a node without peers
  * does not pay for it. Messages pass through as bytes, and proto/node.proto defines their contents.
@@ -84,7 +84,7 @@ export interface DialOptions {
   readonly security: LinkSecurity | undefined;
 }
 
-const PATHS: Readonly<Record<LinkPurpose, string>> = {
+export const PATHS: Readonly<Record<LinkPurpose, string>> = {
   raft: "/stet.node.v1.NodeLink/Raft",
   calls: "/stet.node.v1.NodeLink/Calls",
   snapshot: "/stet.node.v1.NodeLink/Snapshot",
@@ -99,13 +99,13 @@ const STATUSES: Readonly<Record<string, keyof GrpcModule["status"]>> = {
   CALLER_REFUSED: "PERMISSION_DENIED",
   INVALID_REQUEST: "INVALID_ARGUMENT",
 };
-const HELLO_KEY = "stet-hello-bin";
-const ERROR_KEY = "stet-error-bin";
+export const HELLO_KEY = "stet-hello-bin";
+export const ERROR_KEY = "stet-error-bin";
 /**
  * The HTTP/2 flow control window: the bytes that may be in flight on a connection before the
  * receiver reads them.
  */
-const WINDOW_BYTES = 1024 * 1024;
+export const WINDOW_BYTES = 1024 * 1024;
 
 const COMMON_OPTIONS = {
   "grpc.max_receive_message_length": STREAM_MESSAGE_BYTES_MAX,
@@ -157,6 +157,13 @@ export function isRefusedConnection(error: ClusterError): boolean {
   return error.code === "NODE_UNREACHABLE" && error.message.includes("ECONNREFUSED");
 }
 
+/** Resets a connection, since a peer that does not read would keep it open after a close. */
+export function resetSocket(socket: Socket): void {
+  // Only an open TCP connection can be reset. A Unix socket has no port.
+  if (socket.remotePort === undefined || socket.writableEnded) socket.destroy();
+  else socket.resetAndDestroy();
+}
+
 class DialedStream implements NodeStream {
   readonly #client: GrpcLibrary.Client;
   readonly #stream: GrpcLibrary.ClientDuplexStream<Uint8Array, Buffer>;
@@ -203,10 +210,7 @@ class DialedStream implements NodeStream {
   destroy(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
-    // Reset the connection, because a peer that does not read would keep it open until the buffers
-    // drain. Only TCP can be reset, and a socket without a port is a Unix socket.
-    if (this.#socket?.remotePort === undefined) this.#socket?.destroy();
-    else this.#socket.resetAndDestroy();
+    if (this.#socket !== undefined) resetSocket(this.#socket);
     this.#stream.cancel();
     this.#client.close();
   }
@@ -464,7 +468,7 @@ function toClusterError(status: GrpcLibrary.StatusObject, address: string): Clus
   });
 }
 
-function unreadable(cause: unknown): ClusterError {
+export function unreadable(cause: unknown): ClusterError {
   return new ClusterError("PROTOCOL_MISMATCH", "The greeting of a node is not readable", { cause });
 }
 

@@ -1,11 +1,13 @@
 import { WireFormatError } from "#base/byte-reader";
 import { ClusterError } from "#base/cluster-error";
 import {
+  bool,
   type Codec,
   decode,
   encode,
   field,
   message,
+  omittedIfEmpty,
   optional,
   string,
   uint,
@@ -33,6 +35,8 @@ export interface Hello {
   readonly protocolVersion: number;
   /** The oldest protocol version that the sender supports. */
   readonly protocolVersionMin: number;
+  /** Whether the sender takes calls on the Raft stream. Versions up to 0.4.0 do not. */
+  readonly sharesStream: boolean;
 }
 
 /** The purpose of a connection. Only cluster members may use purposes other than `calls`. */
@@ -59,6 +63,7 @@ interface HelloRecord extends NodeIdentity {
   readonly protocolVersion: number;
   readonly protocolVersionMin: number;
   readonly targetNodeId: number | undefined;
+  readonly sharesStream: boolean;
 }
 
 const helloCodec = message<HelloRecord>({
@@ -70,6 +75,7 @@ const helloCodec = message<HelloRecord>({
   generation: field(6, uint),
   advertisedAddress: field(7, string),
   targetNodeId: optional(8, uint),
+  sharesStream: omittedIfEmpty(9, bool, false),
 });
 
 /** Creates this node's greeting. */
@@ -79,6 +85,7 @@ export function createHello(identity: NodeIdentity, targetNodeId: number): Hello
     targetNodeId,
     protocolVersion: PROTOCOL_VERSION,
     protocolVersionMin: PROTOCOL_VERSION_MIN,
+    sharesStream: true,
   };
 }
 
@@ -90,8 +97,14 @@ export function encodeHello({ identity, targetNodeId, ...versions }: Hello): Uin
 /** Decodes the greeting that opens a stream. Throws `WireFormatError` if it is malformed. */
 export function decodeHello(source: Uint8Array): Hello {
   const record = decode(helloCodec, source);
-  const { protocolVersion, protocolVersionMin, targetNodeId = 0, ...identity } = record;
-  return { identity, targetNodeId, protocolVersion, protocolVersionMin };
+  const {
+    protocolVersion,
+    protocolVersionMin,
+    targetNodeId = 0,
+    sharesStream,
+    ...identity
+  } = record;
+  return { identity, targetNodeId, protocolVersion, protocolVersionMin, sharesStream };
 }
 
 /**

@@ -1,8 +1,11 @@
 import type { Duplex } from "node:stream";
 import { Semaphore } from "#async/semaphore";
+import { ByteGatherer } from "#base/byte-gatherer";
+import { WireFormatError } from "#base/byte-reader";
 import { ClusterError } from "#base/cluster-error";
 import type { Operation } from "#base/operation";
 import { NODE_STREAM_OPERATIONS } from "#base/service-table";
+import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
 import { CallServer } from "./call-server.ts";
 import { callerOf } from "./callers.ts";
 import type { AcceptedStream, InboundHandler, IncomingStream } from "./grpc.ts";
@@ -16,7 +19,7 @@ import {
 import type { SharedLinkDependencies } from "./link-environment.ts";
 import type { LocalServices } from "./local-services.ts";
 import { handleProvisionCluster } from "./node-control.ts";
-import type { InboundPeerStream, Peer } from "./peer.ts";
+import type { InboundPeerStream, InboundRaftStream, Peer } from "./peer.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { SnapshotHandler } from "./snapshot-transport.ts";
 
@@ -150,20 +153,48 @@ export class InboundStreams implements InboundHandler {
   }
 
   #takeRaft(stream: IncomingStream, peer: Peer): void {
+    const server = this.#createServer(stream, (run) => peer.defer(run));
+    const requests = new ByteGatherer();
+    const end = () => {
+      server.close();
+      peer.removeInbound(inbound);
+    };
     const served = this.#accept(stream, {
-      receive: (bytes) => peer.receiveRaft(bytes),
-      end: () => peer.removeInbound(inbound),
+      receive: (bytes) => peer.receiveRaft(bytes, inbound),
+      end,
     });
-    const inbound = { close: () => served.destroy(), bytesRead: () => served.bytesRead };
+    const inbound: InboundRaftStream = {
+      close: () => {
+        served.destroy();
+        end();
+      },
+      bytesRead: () => served.bytesRead,
+      receiveRequests: (piece, isLast) => {
+        peer.noteUse();
+        requests.add(piece);
+        if (requests.byteCount > STREAM_MESSAGE_BYTES_MAX) {
+          throw new WireFormatError("A batch of requests is too large");
+        }
+        if (isLast) server.receive(requests.take());
+      },
+    };
+    server.attach({
+      write: (bytes, onWritten) => {
+        if (!peer.respond(inbound, bytes, onWritten)) served.write(bytes, onWritten);
+      },
+    });
     peer.addInbound(inbound);
     peer.setInboundRaft(inbound);
   }
 
-  #takeCalls(stream: IncomingStream, peer: Peer | undefined): void {
+  #createServer(stream: IncomingStream, defer: (run: () => void) => void): CallServer {
     const { environment, services } = this.#options;
     const caller = { ...callerOf(stream.hello.identity), connection: stream.connection };
-    const { defer, settings } = environment;
-    const server = new CallServer({ services, caller, defer, limits: settings });
+    return new CallServer({ services, caller, defer, limits: environment.settings });
+  }
+
+  #takeCalls(stream: IncomingStream, peer: Peer | undefined): void {
+    const server = this.#createServer(stream, this.#options.environment.defer);
     const served = this.#accept(stream, {
       receive: (bytes) => {
         peer?.noteUse();

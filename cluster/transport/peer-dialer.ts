@@ -1,16 +1,21 @@
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { dialNodeStream, type GrpcModule, type NodeStream, normalizeDialAddress } from "./grpc.ts";
+import {
+  type DialedStreamEvents,
+  type DialOptions,
+  dialNodeStream,
+  type NodeStream,
+  normalizeDialAddress,
+} from "./grpc.ts";
 import { createHello, findHelloMismatch, type Hello, type LinkPurpose } from "./hello.ts";
 import type { SharedLinkDependencies } from "./link-environment.ts";
+import { DialedRaftStream } from "./raft-stream.ts";
 
-/**
- * The outbound streams to a peer. Each has a separate connection, so that bulk data on one stream
- * does not delay the other.
- */
+/** The outbound streams to a peer. Each has a separate connection. */
 export interface PeerStreams {
   readonly raft: NodeStream;
-  readonly calls: NodeStream;
+  /** Only a peer that takes no calls on the Raft stream has this one. */
+  readonly calls: NodeStream | undefined;
 }
 
 export interface PeerDialerEvents {
@@ -27,11 +32,8 @@ export interface PeerDialerEvents {
 const DELAY_MS_MIN = 50;
 const DELAY_MS_MAX = 1000;
 const DELAY_GROWTH = 1.5;
-/**
- * The streams to open to a peer, in order. They are opened one at a time, so that a failed attempt
- * costs only one connection.
- */
-const PURPOSES: readonly LinkPurpose[] = ["raft", "calls"];
+
+type Dial = (options: DialOptions, events: DialedStreamEvents) => NodeStream;
 
 /**
  * Keeps the streams to one peer open.
@@ -39,7 +41,7 @@ const PURPOSES: readonly LinkPurpose[] = ["raft", "calls"];
  * | state   | on                    | next                                   |
  * |---------|-----------------------|----------------------------------------|
  * | waiting | delay over, `hurry`   | dialing                                |
- * | dialing | both greetings fit    | open                                   |
+ * | dialing | the greetings fit     | open                                   |
  * | dialing | an end, or `connectMs`| waiting                                |
  * | open    | an end of either      | dialing                                |
  * | open    | `reset`               | waiting                                |
@@ -135,41 +137,47 @@ export class PeerDialer {
 
   #dial(): void {
     this.#state = "dialing";
-    const attempt = ++this.#attempt;
+    this.#attempt++;
     const { scheduler, settings } = this.#environment;
     this.#timer = scheduler.after(settings.connectMs, () => {
       this.#end(unreachableError(this.#address, `no greeting within ${settings.connectMs} ms`));
     });
-    this.#environment.grpc().then(
-      (grpc) => this.#open(grpc, attempt),
-      (cause: unknown) => {
-        if (attempt === this.#attempt) this.#end(unreachableError(this.#address, String(cause)));
-      },
-    );
+    this.#open("raft", (options, events) => new DialedRaftStream(options, events));
   }
 
-  /** Opens the next stream of an attempt. */
-  #open(grpc: GrpcModule, attempt: number): void {
-    const purpose = PURPOSES[this.#streams.size];
-    if (attempt !== this.#attempt || purpose === undefined) return;
+  #open(purpose: LinkPurpose, dial: Dial): void {
+    const attempt = this.#attempt;
     const hello = createHello(this.#environment.identity(), this.#nodeId);
     const { security } = this.#environment;
-    const options = { address: this.#address, purpose, hello, security };
-    const stream = dialNodeStream(grpc, options, {
-      onOpen: (answer) => {
-        if (attempt === this.#attempt) this.#greet(grpc, purpose, answer);
+    const stream = dial(
+      { address: this.#address, purpose, hello, security },
+      {
+        onOpen: (answer) => {
+          if (attempt === this.#attempt) this.#greet(purpose, answer);
+        },
+        onMessage: (bytes) => {
+          if (attempt === this.#attempt) this.#events.onCalls(bytes);
+        },
+        onEnd: (error) => {
+          if (attempt === this.#attempt) this.#end(error);
+        },
       },
-      onMessage: (bytes) => {
-        if (purpose === "calls" && attempt === this.#attempt) this.#events.onCalls(bytes);
-      },
-      onEnd: (error) => {
-        if (attempt === this.#attempt) this.#end(error);
-      },
-    });
+    );
     this.#streams.set(purpose, stream);
   }
 
-  #greet(grpc: GrpcModule, purpose: LinkPurpose, hello: Hello): void {
+  /** Opens the second stream, which a peer of an earlier version needs. */
+  async #openCalls(attempt: number): Promise<void> {
+    try {
+      const grpc = await this.#environment.grpc();
+      if (attempt !== this.#attempt) return;
+      this.#open("calls", (options, events) => dialNodeStream(grpc, options, events));
+    } catch (cause) {
+      if (attempt === this.#attempt) this.#end(unreachableError(this.#address, String(cause)));
+    }
+  }
+
+  #greet(purpose: LinkPurpose, hello: Hello): void {
     const own = this.#environment.identity();
     const attempt = this.#attempt;
     const mismatch = findHelloMismatch(own, hello, purpose) ?? this.#events.check(hello);
@@ -182,8 +190,8 @@ export class PeerDialer {
       this.#end(unreachableError(this.#address, mismatch.message));
       return;
     }
-    if (this.#streams.size < PURPOSES.length) {
-      this.#open(grpc, attempt);
+    if (purpose === "raft" && !hello.sharesStream) {
+      void this.#openCalls(attempt);
       return;
     }
     this.#timer?.cancel();
@@ -191,7 +199,7 @@ export class PeerDialer {
     this.#failures = 0;
     this.#events.onOpen({
       raft: this.#streams.get("raft") as NodeStream,
-      calls: this.#streams.get("calls") as NodeStream,
+      calls: this.#streams.get("calls"),
     });
   }
 

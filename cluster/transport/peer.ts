@@ -1,8 +1,6 @@
 import { ClusterError } from "#base/cluster-error";
 import type { Message } from "#raft";
-import { CallClient } from "./call-client.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import { FrameQueue } from "./frame-queue.ts";
 import { isRefusedConnection, type NodeStream } from "./grpc.ts";
 import type { Hello } from "./hello.ts";
 import { IdlePingNegotiation } from "./idle-ping-negotiation.ts";
@@ -11,12 +9,12 @@ import type { NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChangeCause, PeerState, PeerStatus } from "./node-peers.ts";
 import { PeerDialer, type PeerStreams, unreachableError } from "./peer-dialer.ts";
 import { GossipThrottle, type PeerFailureReport } from "./peer-gossip.ts";
+import { PeerOutput } from "./peer-output.ts";
 import {
   type Ping,
+  type RaftBatchVisitor,
   REQUESTED_PING_RATES,
   readRaftBatch,
-  writePing,
-  writeRaftMessage,
 } from "./raft-codec.ts";
 
 /**
@@ -24,10 +22,6 @@ import {
  * alarm.
  */
 const SLOW_MS_MAX = 2_500;
-/**
- * Raft messages that carry log entries are dropped while this many bytes are queued for the peer.
- */
-const CROWDED_BYTES = 8 * 1024 * 1024;
 /** On an idle link, pings resume once a call has waited this fraction of the ping interval. */
 const PROMPT_SHARE = 0.5;
 /** Nodes that start together on one machine may starve each other of CPU for this long. */
@@ -40,16 +34,6 @@ const THAW_MS = 10_000;
  */
 const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
-/** Message types that maintain or elect a leader. Like pings, they overtake queued entries. */
-const URGENT: ReadonlySet<Message["type"]> = new Set([
-  "heartbeat",
-  "heartbeat-response",
-  "pre-vote",
-  "pre-vote-response",
-  "vote",
-  "vote-response",
-]);
-
 /** A stream that the peer has opened to this node. */
 export interface InboundPeerStream {
   close(): void;
@@ -59,6 +43,7 @@ export interface InboundPeerStream {
 export interface InboundRaftStream extends InboundPeerStream {
   /** Returns the bytes received so far, including those of incomplete messages. */
   bytesRead(): number;
+  readonly receiveRequests: NonNullable<RaftBatchVisitor["requests"]>;
 }
 
 /**
@@ -81,10 +66,11 @@ export class Peer {
    * call. If regular pings resume, the peer's silence is measured from this time.
    */
   #awaitedSinceMs: number | undefined;
-  readonly #raft: FrameQueue;
-  readonly #calls: CallClient;
+  readonly #output: PeerOutput;
   readonly #inbound = new Set<InboundPeerStream>();
   #inboundRaft: InboundRaftStream | undefined;
+  /** The inbound stream whose calls were answered over the outbound stream. */
+  #answered: InboundRaftStream | undefined;
   /** Bytes read from the inbound Raft stream, as of the last message or tick. */
   #bytesRead = 0;
   #outboundRaft: NodeStream | undefined;
@@ -116,7 +102,7 @@ export class Peer {
 
   constructor(environment: SharedLinkDependencies, nodeId: number, peer: PeerAddress) {
     const { address, generation, machine } = peer;
-    const { defer, scheduler, settings } = environment;
+    const { settings } = environment;
     this.#environment = environment;
     this.nodeId = nodeId;
     this.#generation = generation;
@@ -125,8 +111,7 @@ export class Peer {
     this.#machine = machine;
     this.#expectCrowd();
     this.#rest = new IdlePingNegotiation(settings, () => this.#restEnded());
-    this.#raft = new FrameQueue({ bytesMax: settings.raftQueueBytesMax, defer });
-    this.#calls = new CallClient({ node: `node ${nodeId}`, scheduler, defer, limits: settings });
+    this.#output = new PeerOutput(environment, nodeId);
     this.#dialer = new PeerDialer(
       environment,
       { nodeId, address },
@@ -208,23 +193,29 @@ export class Peer {
   }
 
   send(group: number, message: Message): void {
-    // Drop messages with log entries while the send queue is long. Otherwise large entries of many
-    // Raft groups would evict each other forever. Raft resends the dropped entries after the queued
-    // ones are sent.
-    const isCrowdedOut = message.entries.length > 0 && this.#raft.queuedBytes >= CROWDED_BYTES;
-    if (this.#state === "down" || isCrowdedOut) {
+    if (this.#state === "down" || !this.#output.queueMessage(group, message)) {
       this.#dropped++;
       return;
     }
     this.noteUse();
     if (this.#isUnused) this.start();
-    writeRaftMessage(this.#raft.writer, group, message);
-    if (URGENT.has(message.type)) this.#raft.addedUrgent();
-    else this.#raft.added();
   }
 
   flush(): void {
-    this.#raft.flush();
+    this.#output.flush();
+  }
+
+  /** Runs a function just before the next message to the peer is put together. */
+  defer(run: () => void): void {
+    this.#output.defer(run);
+  }
+
+  /** Sends responses with the next message to the peer. Returns false if that is not possible. */
+  respond(inbound: InboundRaftStream, responses: Uint8Array, onWritten: () => void): boolean {
+    if (!this.#output.takeResponses(responses, onWritten)) return false;
+    this.#answered = inbound;
+    this.noteUse();
+    return true;
   }
 
   call(service: string, payload: Uint8Array, options: NodeCallOptions): Promise<Uint8Array> {
@@ -238,7 +229,7 @@ export class Peer {
       this.#awaitedSinceMs = this.#nowMs();
       this.#environment.hurryTick();
     }
-    return this.#calls.call(service, payload, options);
+    return this.#output.calls.call(service, payload, options);
   }
 
   /** Records traffic other than pings, in either direction. */
@@ -271,7 +262,7 @@ export class Peer {
   }
 
   /** Handles a batch from the peer's Raft stream. Throws `WireFormatError` if it is malformed. */
-  receiveRaft(batch: Uint8Array): void {
+  receiveRaft(batch: Uint8Array, inbound: InboundRaftStream): void {
     this.#detector.hear(this.#nowMs());
     this.#bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     readRaftBatch(batch, {
@@ -281,6 +272,8 @@ export class Peer {
         this.#environment.deliver(group, message, this.nodeId);
       },
       ping: (ping) => this.#receivePing(ping),
+      requests: inbound.receiveRequests,
+      responses: (bytes) => this.#output.calls.receive(bytes),
     });
   }
 
@@ -320,7 +313,7 @@ export class Peer {
     const bytesReturned = this.#outboundRaft?.bytesRead ?? 0;
     if (bytesReturned > this.#bytesReturned) this.#detector.echo(nowMs);
     this.#bytesReturned = bytesReturned;
-    const isWaitedFor = this.#calls.pendingCount > 0 || this.#raft.queuedBytes > 0;
+    const isWaitedFor = this.#output.calls.pendingCount > 0 || this.#output.raft.queuedBytes > 0;
     // A very recent call needs no pings yet: its response is probably in flight.
     const promptMs = settings.pingMs * PROMPT_SHARE;
     const isPrompt = nowMs - (this.#awaitedSinceMs ?? Number.NEGATIVE_INFINITY) < promptMs;
@@ -382,9 +375,8 @@ export class Peer {
   close(makeError: () => Error): void {
     this.#dialer.close();
     this.#closeInbound();
-    this.#raft.detach();
-    this.#raft.clear();
-    this.#calls.fail(makeError);
+    this.#output.detach(makeError);
+    this.#output.raft.clear();
     if (this.#state !== "down") this.#change("down", "removed");
   }
 
@@ -396,13 +388,13 @@ export class Peer {
       generation: this.#generation,
       rttMs: this.#rttMs,
       busyShare: this.#busyShare,
-      queuedBytes: this.#raft.queuedBytes + this.#calls.queuedBytes,
-      raftMessagesSent: this.#raft.sentFrames,
-      raftMessagesDropped: this.#raft.droppedFrames + this.#dropped,
+      queuedBytes: this.#output.raft.queuedBytes + this.#output.calls.queuedBytes,
+      raftMessagesSent: this.#output.raft.sentFrames,
+      raftMessagesDropped: this.#output.raft.droppedFrames + this.#dropped,
       raftMessagesReceived: this.#received,
-      raftBatchesSent: this.#raft.sentBatches,
+      raftBatchesSent: this.#output.raft.sentBatches,
       callsSent: this.#callsSent,
-      callsPending: this.#calls.pendingCount,
+      callsPending: this.#output.calls.pendingCount,
     };
   }
 
@@ -420,10 +412,10 @@ export class Peer {
     return undefined;
   }
 
-  #opened({ raft, calls }: PeerStreams): void {
+  #opened(streams: PeerStreams): void {
+    const { raft } = streams;
     this.#lastPing = undefined;
-    this.#calls.attach(calls);
-    this.#raft.attach(raft);
+    this.#output.attach(streams);
     this.#outboundRaft = raft;
     this.#bytesReturned = raft.bytesRead;
     this.#resetRest();
@@ -436,13 +428,15 @@ export class Peer {
 
   #lost(error: ClusterError): void {
     this.#environment.logger.debug("Connection lost", { nodeId: this.nodeId, error });
-    this.#raft.detach();
     this.#resetRest();
-    this.#calls.fail(() => this.#unreachable("the connection was lost"));
+    this.#output.detach(() => this.#unreachable("the connection was lost"));
+    // Responses may be lost. The peer fails its pending calls when its own stream ends.
+    this.#answered?.close();
+    this.#answered = undefined;
   }
 
   #failed(error: ClusterError): void {
-    this.#calls.fail(() => this.#unreachable(error.message));
+    this.#output.calls.fail(() => this.#unreachable(error.message));
     if (error.code !== "NODE_UNREACHABLE") this.#environment.refused(error, this.address);
     if (isRefusedConnection(error) && this.#state !== "down") this.#goDown("refused");
   }
@@ -467,7 +461,7 @@ export class Peer {
     if (!isKnown) return;
     this.#returnedAtMs = this.#nowMs();
     this.#closeInbound();
-    this.#raft.clear();
+    this.#output.raft.clear();
     if (this.#dialer.isOpen) this.#dialer.restart();
     if (this.#state === "up") {
       this.#change("down", "restarted");
@@ -479,9 +473,9 @@ export class Peer {
   #goDown(cause: PeerChangeCause): void {
     this.#dialer.reset();
     this.#closeInbound();
-    this.#raft.clear();
+    this.#output.raft.clear();
     // Fail the calls that wait for a connection. Sent calls failed when their connection ended.
-    this.#calls.fail(() => this.#unreachable(`it is down (${cause})`));
+    this.#output.calls.fail(() => this.#unreachable(`it is down (${cause})`));
     this.#silencedAtMs = cause === "silent" ? this.#nowMs() : undefined;
     this.#change("down", cause);
   }
@@ -502,7 +496,7 @@ export class Peer {
 
   #receiveCalls(bytes: Uint8Array): void {
     try {
-      this.#calls.receive(bytes);
+      this.#output.calls.receive(bytes);
     } catch (error) {
       this.#environment.logger.error("Reply of a node is not readable", {
         nodeId: this.nodeId,
@@ -516,7 +510,7 @@ export class Peer {
     const need = this.#rest.tell(nowMs);
     const nowUs = Math.round(nowMs * 1000);
     const last = this.#lastPing;
-    writePing(this.#raft.writer, {
+    this.#output.sendPing({
       sentAtUs: nowUs,
       echoedUs: last?.sentAtUs ?? 0,
       heldUs: last === undefined ? 0 : nowUs - last.receivedAtUs,
@@ -525,8 +519,6 @@ export class Peer {
       silentNode: report?.kind === "silent" ? report.nodeId : 0,
       lostNode: report?.kind === "lost" ? report.nodeId : 0,
     });
-    this.#raft.addedUrgent(0);
-    this.#raft.flush();
   }
 
   #receivePing(ping: Ping): void {
@@ -568,8 +560,8 @@ export class Peer {
   /** Closes the connection after a long idle time. The peer is assumed to be alive. */
   #retire(): void {
     this.#dialer.retire();
-    this.#raft.detach();
-    this.#calls.fail(() => this.#unreachable("it was not used"));
+    this.#output.detach(() => this.#unreachable("it was not used"));
+    this.#answered = undefined;
     this.#outboundRaft = undefined;
     this.#lastPing = undefined;
     this.#state = "connecting";

@@ -68,7 +68,13 @@ export const REQUESTED_PING_RATES = {
 export interface RaftBatchVisitor {
   message(group: number, message: Message): void;
   ping(ping: Ping): void;
+  /** Gets a piece of a `CallBatch` with requests, which is complete with its last piece. */
+  requests?(piece: Uint8Array, isLast: boolean): void;
+  responses?(batch: Uint8Array): void;
 }
+
+/** The tags of the fields of `RaftBatch` that carry calls. */
+export const CALL_TAGS = { requests: 0x1a, requestsPart: 0x22, responses: 0x2a } as const;
 
 type NetworkMessageType = Exclude<
   MessageType,
@@ -177,6 +183,12 @@ export function readRaftBatch(batch: Uint8Array, visitor: RaftBatchVisitor): voi
       visitor.message(group, message);
     } else if (tag === BATCH_PING_TAG) {
       visitor.ping(pingCodec.read(reader));
+    } else if (tag === CALL_TAGS.requests || tag === CALL_TAGS.requestsPart) {
+      const piece = reader.readBytes();
+      visitor.requests?.(piece, tag === CALL_TAGS.requests);
+    } else if (tag === CALL_TAGS.responses) {
+      const responses = reader.readBytes();
+      visitor.responses?.(responses);
     } else {
       reader.skip(tag);
     }

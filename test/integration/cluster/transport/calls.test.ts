@@ -8,7 +8,7 @@ import { ClusterError } from "#base/cluster-error";
 import { type IncomingCall, type LinkSecurity, RemoteCallError } from "#transport";
 import { writeCallRequest } from "../../../../cluster/transport/calls-codec.ts";
 import { createHello, encodeHello } from "../../../../cluster/transport/hello.ts";
-import { appendOf, FINGERPRINT, Journal, TestNode } from "./transport-harness.ts";
+import { appendOf, FINGERPRINT, Journal, nextTurn, TestNode } from "./transport-harness.ts";
 
 let nodes: TestNode[];
 let first: TestNode;
@@ -186,6 +186,24 @@ describe("calls", () => {
     );
     expect(Buffer.from(again).toString()).toBe("again");
     expect(first.changes.items.filter(({ isAlive }) => !isAlive)).toEqual([]);
+  });
+
+  test("fail when the connection that carries their responses is lost", async () => {
+    second.transport.register("contracts.list", async (payload) => payload.slice());
+    const ask = () => first.transport.call({ nodeId: 2, service: "contracts.list" }, text(""), {});
+    const answered = new Journal<null>();
+    second.transport.register("partition.rows", async () => text(`${answered.add(null)}`));
+    await ask();
+    first.relay.freeze();
+
+    const lost = first.transport.call({ nodeId: 2, service: "partition.rows" }, text(""), {});
+    await answered.until((items) => items.length === 1);
+    await nextTurn();
+    first.relay.cut();
+    first.relay.thaw();
+
+    expect(await codeOf(lost)).toBe("NODE_UNREACHABLE");
+    expect(await codeOf(ask())).toBe("no error");
   });
 
   test("of many megabytes do not hold up Raft messages and pings", async () => {

@@ -67,7 +67,11 @@ export class Relay {
 
   /** Breaks all connections; new ones pass. */
   cut(): void {
-    for (const socket of this.#sockets) socket.resetAndDestroy();
+    for (const socket of this.#sockets) {
+      // Node cannot reset a socket that is half closed, and would leave it open.
+      if (socket.writableEnded) socket.destroy();
+      else socket.resetAndDestroy();
+    }
   }
 
   /** Breaks all connections and refuses new ones. */

@@ -295,6 +295,7 @@ describe("a greeting", () => {
     targetNodeId: 4,
     protocolVersion: 1,
     protocolVersionMin: 1,
+    sharesStream: true,
   };
 
   test("is read as it was written, as the contract says", () => {
@@ -311,6 +312,7 @@ describe("a greeting", () => {
       generation: 12,
       advertisedAddress: "node-3:5122",
       targetNodeId: 4,
+      sharesStream: true,
     });
   });
 

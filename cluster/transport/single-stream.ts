@@ -1,0 +1,264 @@
+import type { Duplex } from "node:stream";
+import { allocatePooledBytes } from "#base/pooled-bytes";
+import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
+import { type Frame, FrameParser } from "#http2/frame-parser";
+import { HeaderBlockWriter } from "#http2/header-block-writer";
+import { HpackDecoder } from "#http2/hpack-decoder";
+import { OutputBuffer } from "#http2/output-buffer";
+import {
+  CONNECTION_PREFACE,
+  DEFAULT_WINDOW_BYTES,
+  encodeSettings,
+  FLAG,
+  FRAME,
+  FRAME_HEADER_BYTES,
+  FRAME_PAYLOAD_BYTES_MAX,
+  SETTING,
+} from "#http2/protocol";
+import type { FrameSink } from "./frame-queue.ts";
+import { WINDOW_BYTES } from "./grpc.ts";
+
+export interface SingleStreamEvents {
+  /** Gets the headers, and later the trailers. Messages are read only while it has returned true. */
+  onHeaders(fields: ReadonlyMap<string, string>): boolean;
+  onMessage(bytes: Uint8Array): void;
+  /** Called once when the stream or its connection has ended, but not after `destroy`. */
+  onEnd(reason: string): void;
+}
+
+const STREAM_ID = 1;
+/** A gRPC message begins with a flag for compression, and its length. */
+const PREFIX_BYTES = 5;
+/** The window of the other side is refilled whenever it has used this much. */
+const REFILL_BYTES = WINDOW_BYTES / 4;
+/** The other side does not read if this much is unwritten, since its window bounds the messages. */
+const UNWRITTEN_BYTES_MAX = 8 * WINDOW_BYTES;
+/** An experimental setting, which other servers ignore. It says that one stream will follow. */
+const ONE_STREAM = [0xf5e7, 1] as const;
+const SETTINGS = encodeSettings([ONE_STREAM, [SETTING.INITIAL_WINDOW_SIZE, WINDOW_BYTES]]);
+const PREFACE = Buffer.from(CONNECTION_PREFACE, "latin1");
+/** The positions of these names in the static table of HPACK. */
+const PSEUDO_HEADERS: Readonly<Record<string, number>> = {
+  ":authority": 1,
+  ":method": 2,
+  ":path": 4,
+  ":scheme": 6,
+  ":status": 8,
+};
+const NOTHING = new Uint8Array(0);
+
+/** Returns whether the first bytes of a connection are those of a `SingleStream`. */
+export function beginsSingleStream(first: Buffer): boolean {
+  const start = PREFACE.length + FRAME_HEADER_BYTES;
+  return first.subarray(start, start + SETTINGS.length).equals(SETTINGS);
+}
+
+/**
+ * One end of an HTTP/2 connection that carries exactly one gRPC stream. The other end may be
+ * grpc-js. A message costs one write to the socket, and none of the layers of Node's HTTP/2.
+ */
+export class SingleStream implements FrameSink {
+  readonly #socket: Duplex;
+  readonly #events: SingleStreamEvents;
+  readonly #output = new OutputBuffer();
+  readonly #position = { block: undefined, offset: 0, epoch: 0 };
+  readonly #parser = new FrameParser({ onFrame: (it) => this.#take(it) }, FRAME_PAYLOAD_BYTES_MAX);
+  readonly #decoder = new HpackDecoder({ listBytesMax: FRAME_PAYLOAD_BYTES_MAX });
+  /** The bytes that may be sent on the connection, and on its stream. */
+  #connectionWindow = DEFAULT_WINDOW_BYTES;
+  #streamWindow = DEFAULT_WINDOW_BYTES;
+  #initialWindow = DEFAULT_WINDOW_BYTES;
+  #receivedBytes = 0;
+  /** The parts of the outgoing message that have not found a window yet. */
+  #unsent: Uint8Array[] = [];
+  #onWritten: (() => void) | undefined;
+  #isWriting = false;
+  /** The chunk that is being parsed. Unlike the parser's own buffer, it is never reused. */
+  #chunk: Buffer | undefined;
+  /** The incoming prefix or message that is being filled. */
+  #incoming = allocatePooledBytes(PREFIX_BYTES);
+  #filledBytes = 0;
+  #isInPrefix = true;
+  #isGreeted = false;
+  #isEnded = false;
+
+  /** @param first the bytes that a server has read already. A client gives none. */
+  constructor(socket: Duplex, events: SingleStreamEvents, first?: Buffer) {
+    this.#socket = socket;
+    this.#events = events;
+    if (first === undefined) this.#output.writeRaw(PREFACE);
+    else socket.unshift(first.subarray(PREFACE.length));
+    this.#output.writeFrame(FRAME.SETTINGS, 0, 0, SETTINGS);
+    this.#output.writeNumberFrame(FRAME.WINDOW_UPDATE, 0, WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
+    socket.on("data", (chunk: Buffer) => this.#read(chunk)).resume();
+    socket.on("error", (error) => this.#end(error.message));
+    socket.on("close", () => this.#end("the connection was closed"));
+  }
+
+  /** @param isLast ends the stream, and closes the connection when that is written */
+  sendHeaders(fields: Readonly<Record<string, string>>, isLast = false): void {
+    const block = new HeaderBlockWriter();
+    for (const [name, value] of Object.entries(fields)) {
+      const index = PSEUDO_HEADERS[name];
+      if (index === undefined) block.writeField(name, value);
+      else block.writeValue(index, value);
+    }
+    const position = this.#position;
+    this.#output.writeHeaders(STREAM_ID, block.bytes, position);
+    if (isLast) {
+      this.#output.endStream(STREAM_ID, position);
+      this.#onWritten = () => this.#socket.end();
+    }
+    this.#flush();
+  }
+
+  write(bytes: Uint8Array, onWritten: () => void): void {
+    const prefix = allocatePooledBytes(PREFIX_BYTES);
+    for (let at = 1; at < PREFIX_BYTES; at++) prefix[at] = bytes.length >>> (32 - 8 * at);
+    this.#unsent = [prefix, bytes];
+    this.#onWritten = onWritten;
+    this.#flush();
+  }
+
+  /** Stops all events. The owner closes the socket. */
+  stop(): void {
+    this.#isEnded = true;
+    this.#parser.stop();
+  }
+
+  #end(reason: string): void {
+    if (this.#isEnded) return;
+    this.stop();
+    this.#events.onEnd(reason);
+  }
+
+  #flush(): void {
+    if (this.#isWriting || this.#isEnded) return;
+    this.#fillWindow();
+    if (this.#output.bytes === 0) return;
+    const chunks = this.#output.take();
+    const onWritten = this.#unsent.length === 0 ? this.#onWritten : undefined;
+    if (onWritten !== undefined) this.#onWritten = undefined;
+    this.#isWriting = true;
+    if (chunks.length > 1) this.#socket.cork();
+    for (const chunk of chunks.slice(0, -1)) this.#socket.write(chunk);
+    this.#socket.write(chunks.at(-1), (error) => {
+      if (error || this.#isEnded) return;
+      this.#isWriting = false;
+      this.#output.release();
+      onWritten?.();
+      this.#flush();
+    });
+    if (chunks.length > 1) this.#socket.uncork();
+  }
+
+  #fillWindow(): void {
+    for (let [source] = this.#unsent; source !== undefined; [source] = this.#unsent) {
+      const window = Math.min(this.#connectionWindow, this.#streamWindow);
+      if (window <= 0) return;
+      const end = Math.min(source.length, window, FRAME_PAYLOAD_BYTES_MAX);
+      this.#output.writeData(STREAM_ID, { source, start: 0, end }, this.#position);
+      this.#connectionWindow -= end;
+      this.#streamWindow -= end;
+      if (end === source.length) this.#unsent.shift();
+      else this.#unsent[0] = source.subarray(end);
+    }
+  }
+
+  #read(chunk: Buffer): void {
+    this.#chunk = chunk;
+    try {
+      this.#parser.push(chunk, chunk.length);
+      if (this.#output.bytes > UNWRITTEN_BYTES_MAX) throw new Error("it does not read");
+    } catch (error) {
+      this.#end(`Protocol error: ${(error as Error).message}`);
+    }
+    this.#chunk = undefined;
+    this.#flush();
+  }
+
+  #take(frame: Frame): void {
+    const { type, flags, streamId, buffer, start, end } = frame;
+    const isAck = (flags & FLAG.ACK) !== 0;
+    if (streamId > STREAM_ID) throw new Error("a second stream");
+    if (type === FRAME.DATA || type === FRAME.HEADERS) this.#takeContent(frame);
+    else if (type === FRAME.WINDOW_UPDATE && streamId === 0)
+      this.#connectionWindow += buffer.readUInt32BE(start);
+    else if (type === FRAME.WINDOW_UPDATE) this.#streamWindow += buffer.readUInt32BE(start);
+    else if (type === FRAME.SETTINGS && !isAck) this.#takeSettings(frame);
+    else if (type === FRAME.PING && !isAck)
+      this.#output.writeFrame(FRAME.PING, FLAG.ACK, 0, buffer.subarray(start, end));
+    else if (type === FRAME.RST_STREAM || type === FRAME.GOAWAY) this.#end("it was ended");
+  }
+
+  #takeSettings({ buffer, start, end }: Frame): void {
+    for (let at = start; at < end; at += 6) {
+      if (buffer.readUInt16BE(at) !== SETTING.INITIAL_WINDOW_SIZE) continue;
+      const bytes = buffer.readUInt32BE(at + 2);
+      this.#streamWindow += bytes - this.#initialWindow;
+      this.#initialWindow = bytes;
+    }
+    this.#output.writeFrame(FRAME.SETTINGS, FLAG.ACK, 0, NOTHING);
+  }
+
+  #takeContent({ type, flags, buffer, start, end }: Frame): void {
+    const isPadded = (flags & FLAG.PADDED) !== 0;
+    const from = start + Number(isPadded);
+    const to = end - (isPadded ? (buffer[start] ?? 0) : 0);
+    if (type === FRAME.DATA) {
+      this.#refill(end - start);
+      if (this.#isGreeted) this.#takeData(buffer, from, to);
+    } else {
+      if ((flags & FLAG.END_HEADERS) === 0) throw new Error("the headers are too long");
+      const priorityBytes = (flags & FLAG.PRIORITY) === 0 ? 0 : 5;
+      const { pairs } = this.#decoder.decode(buffer, from + priorityBytes, to);
+      const fields = new Map<string, string>();
+      for (let at = 0; at < pairs.length; at += 2) fields.set(pairs[at] ?? "", pairs[at + 1] ?? "");
+      this.#isGreeted = this.#events.onHeaders(fields);
+    }
+    if ((flags & FLAG.END_STREAM) !== 0) this.#end("it was ended");
+  }
+
+  #refill(bytes: number): void {
+    this.#receivedBytes += bytes;
+    if (this.#receivedBytes < REFILL_BYTES) return;
+    this.#output.writeNumberFrame(FRAME.WINDOW_UPDATE, 0, this.#receivedBytes);
+    this.#output.writeNumberFrame(FRAME.WINDOW_UPDATE, STREAM_ID, this.#receivedBytes);
+    this.#receivedBytes = 0;
+  }
+
+  #takeData(buffer: Buffer, from: number, to: number): void {
+    for (let at = from; at < to && !this.#isEnded; ) {
+      const isAtStart = this.#isInPrefix && this.#filledBytes === 0 && buffer === this.#chunk;
+      const start = at + PREFIX_BYTES;
+      const end = isAtStart && start <= to ? start + sizeAt(buffer, at) : Infinity;
+      if (end <= to) {
+        this.#events.onMessage(buffer.subarray(start, end));
+        at = end;
+      } else at += this.#gather(buffer, at, to);
+    }
+  }
+
+  /** Copies a part of a message that spans frames. Returns the number of bytes that it took. */
+  #gather(buffer: Buffer, from: number, to: number): number {
+    const count = buffer.copy(this.#incoming, this.#filledBytes, from, to);
+    this.#filledBytes += count;
+    while (this.#filledBytes === this.#incoming.length) {
+      const [full, isPrefix] = [this.#incoming, this.#isInPrefix];
+      this.#incoming = allocatePooledBytes(isPrefix ? sizeAt(full, 0) : PREFIX_BYTES);
+      this.#filledBytes = 0;
+      this.#isInPrefix = !isPrefix;
+      if (!isPrefix) this.#events.onMessage(full);
+    }
+    return count;
+  }
+}
+
+/** Reads the size of a message from its prefix. */
+function sizeAt(bytes: Uint8Array, start: number): number {
+  let size = 0;
+  for (let at = start + 1; at < start + PREFIX_BYTES; at++) size = size * 256 + (bytes[at] ?? 0);
+  if (bytes[start] !== 0) throw new Error("a compressed message");
+  if (size > STREAM_MESSAGE_BYTES_MAX) throw new Error(`a message of ${size} bytes`);
+  return size;
+}
