@@ -18,6 +18,7 @@ const SCALE_PARTS = [
   "overload",
 ] as const;
 const CONSOLE_PARTS = ["index", "requests", "pages", "consoles", "calls"] as const;
+const LIMIT_PAIRS = ["plain", "scope", "key", "permit"] as const;
 const WORKLOAD_NAMES = [...WORKLOADS.map(({ name }) => name), TIMERS];
 
 export const HELP = `Usage: node test/bench/run.ts [options]
@@ -29,12 +30,15 @@ Options:
   --only NAME,…        workloads: ${WORKLOAD_NAMES.join(", ")} (default: all)
                        with --scale: ${SCALE_PARTS.join(", ")}
                        with --console: ${CONSOLE_PARTS.join(", ")}
+                       with --limits: ${LIMIT_PAIRS.join(", ")}
   --targets NAME,…     oracle, stet (default: both)
   --deployment NAME,…  light, sdk (default: both)
   --clients N,…        clients of the closed loops (default: 1,32,128)
   --rounds N           rounds per row; medians are printed (default: 3)
   --seconds N          measured time per round and server (default: 1.5)
                        with --scale: how long the overload lasts (default: 300)
+  --warm-up N          with --nodes and --limits: the most seconds for which a server is warmed
+                       (default: 120)
   --port-base N        first of ten ports on the loopback interface (default: 20600)
   --nodes N            one node beside a cluster of N on this machine, load on all of its ingresses
                        (defaults: stet, light, counter, 128 clients, 4 rounds of 3 seconds); with
@@ -58,6 +62,9 @@ Options:
                        larger if it is below one (default: 1)
   --ways               only Stet: HTTP/1.1, HTTP/2, gRPC and streams of sends; handlers over
                        HTTP/2 and gRPC, and those that dialled in
+  --limits             only Stet: CPU time of calls under a limit that has capacity, beside the
+                       same calls without one (defaults: 64 clients, 5 rounds); takes
+                       --scale-divisor, and with --baseline it measures that build instead
   --encryption         only Stet: CPU time per call with and without a master key
   --tracing            only Stet: CPU time per call without traces, and with 1 % of them exported
   --backups            only Stet: calls without and with the archive of the log, and during backups
@@ -84,6 +91,7 @@ export interface Options {
     | "journals"
     | "console"
     | "ways"
+    | "limits"
     | "baseline"
     | "encryption"
     | "tracing"
@@ -95,6 +103,8 @@ export interface Options {
   readonly clients: readonly number[];
   readonly rounds: number;
   readonly seconds: number;
+  /** The longest warm-up of one server. */
+  readonly warmUpSeconds: number;
   readonly portBase: number;
   /** Size of the cluster that is compared with one node. */
   readonly nodeCount: number;
@@ -103,6 +113,7 @@ export interface Options {
   readonly isProfiled: boolean;
   readonly scaleParts: readonly (typeof SCALE_PARTS)[number][];
   readonly consoleParts: readonly (typeof CONSOLE_PARTS)[number][];
+  readonly limitPairs: readonly (typeof LIMIT_PAIRS)[number][];
   /** Folder with the data of a server that was filled before. */
   readonly data: string | undefined;
   /** Beside statements of SQL. */
@@ -128,6 +139,7 @@ const DEFAULTS = {
   nodes: NODES_DEFAULTS,
   console: COMPARE_DEFAULTS,
   ways: COMPARE_DEFAULTS,
+  limits: { ...COMPARE_DEFAULTS, clients: "64", rounds: "5" },
   baseline: COMPARE_DEFAULTS,
   encryption: COMPARE_DEFAULTS,
   tracing: COMPARE_DEFAULTS,
@@ -144,14 +156,16 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   const isAlone = !["compare", "profile", "sql", "journals"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
+  const hasOwnParts = ["scale", "sql", "console", "limits"].includes(mode);
   return {
     mode,
-    workloads: ["scale", "sql", "console"].includes(mode) ? [] : list("only", only, WORKLOAD_NAMES),
+    workloads: hasOwnParts ? [] : list("only", only, WORKLOAD_NAMES),
     targets: mode === "profile" ? ["stet"] : list("targets", targets, ["oracle", "stet"]),
     deployments: list("deployment", values.deployment ?? fallback.deployment, ["light", "sdk"]),
     clients: (values.clients ?? fallback.clients).split(",").map((text) => number("clients", text)),
     rounds: number("rounds", values.rounds ?? fallback.rounds),
     seconds: number("seconds", values.seconds ?? fallback.seconds),
+    warmUpSeconds: number("warm-up", values["warm-up"]),
     portBase: number("port-base", values["port-base"]),
     nodeCount: number("nodes", values.nodes ?? "1"),
     baseline: values.baseline,
@@ -160,6 +174,7 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
     callsPerSecond: number("calls-per-second", values["calls-per-second"]),
     scaleParts: mode === "scale" ? list("only", values.only, SCALE_PARTS) : [],
     consoleParts: mode === "console" ? list("only", values.only, CONSOLE_PARTS) : [],
+    limitPairs: mode === "limits" ? list("only", values.only, LIMIT_PAIRS) : [],
     scaleDivisor: number("scale-divisor", values["scale-divisor"]),
   };
 }
@@ -175,6 +190,7 @@ function parse(parameters: readonly string[]) {
         clients: { type: "string" },
         rounds: { type: "string" },
         seconds: { type: "string" },
+        "warm-up": { type: "string", default: "120" },
         "port-base": { type: "string", default: "20600" },
         nodes: { type: "string" },
         baseline: { type: "string" },
@@ -186,6 +202,7 @@ function parse(parameters: readonly string[]) {
         "calls-per-second": { type: "string", default: "1000" },
         console: { type: "boolean", default: false },
         ways: { type: "boolean", default: false },
+        limits: { type: "boolean", default: false },
         encryption: { type: "boolean", default: false },
         backups: { type: "boolean", default: false },
         restore: { type: "boolean", default: false },
@@ -204,6 +221,7 @@ function pickMode(values: {
   readonly journals: boolean;
   readonly console: boolean;
   readonly ways: boolean;
+  readonly limits: boolean;
   readonly encryption: boolean;
   readonly tracing: boolean;
   readonly backups: boolean;
@@ -218,6 +236,7 @@ function pickMode(values: {
   if (values.journals) return "journals";
   if (values.console) return "console";
   if (values.ways) return "ways";
+  if (values.limits) return "limits";
   if (values.encryption) return "encryption";
   if (values.tracing) return "tracing";
   if (values.backups) return "backups";

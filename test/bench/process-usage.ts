@@ -47,6 +47,24 @@ export function totalCpuMs(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + cpuMs(pid), 0);
 }
 
+/** CPU time of V8's helper threads, which compile and collect garbage, in milliseconds. */
+export function helperThreadsCpuMs(pids: readonly number[]): number {
+  const threadMs = (pid: number, thread: number): number => {
+    const read = (file: string) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, "utf8");
+    return read("comm").includes("V8Worker") ? Number.parseInt(read("schedstat"), 10) / 1e6 : 0;
+  };
+  return pids.reduce((sum, pid) => {
+    const threads = readdirSync(`/proc/${pid}/task`).map(Number);
+    const ms = sumOf(threads, (thread) => threadMs(pid, thread));
+    return sum + ms;
+  }, 0);
+}
+
+/** System calls by which a process has written: to sockets, to files, and to wake a thread. */
+export function writeCalls(pid: number): number {
+  return Number(/^syscw: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+}
+
 /**
  * Begins to watch the machine; the function ends it and says how busy processes other than `pids`
  * kept the processors, in percent of all of them.

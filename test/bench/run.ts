@@ -9,6 +9,7 @@ import { EXIT_USAGE, explainUsage } from "../fixtures/usage-error.ts";
 import { runBackups } from "./backups.ts";
 import { compare } from "./compare.ts";
 import { runConsole } from "./console/run-console.ts";
+import { runLimits } from "./limits.ts";
 import { runNodes } from "./nodes.ts";
 import type { Options } from "./options.ts";
 import { HELP, parseOptions } from "./options.ts";
@@ -43,6 +44,7 @@ const RUNS = {
   journals: runJournals,
   console: runConsole,
   ways: runWays,
+  limits: runLimits,
   baseline: runBaseline,
   encryption: runEncryption,
   tracing: runTracing,

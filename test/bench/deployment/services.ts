@@ -14,6 +14,9 @@ export const ANSWER = '"done"';
 /** State key of the counter. */
 export const COUNT_KEY = "count";
 
+/** The limit of the handlers in `limits.ts`. */
+export const LIMIT = "bench";
+
 /** Steps of the handler `steps` and calls of the handler `calls`. */
 export const STEPS = 3;
 export const CALLS = 3;

@@ -35,6 +35,14 @@ function nextOf(requests: Requests): () => NextRequest {
     const request = { bytes: serialize(requests.path, requests.body) };
     return () => request;
   }
+  if (requests.kind === "spread") {
+    const all = requests.paths.map((path) => ({ bytes: serialize(path, "null") }));
+    return () => randomOf(all);
+  }
+  if (requests.kind === "mix") {
+    const parts = requests.parts.map(nextOf);
+    return () => randomOf(parts)();
+  }
   if (requests.kind === "send") {
     const { path, dueMs } = requests;
     return () => {
@@ -49,7 +57,11 @@ function nextOf(requests: Requests): () => NextRequest {
       counts[key] = (counts[key] ?? 0) + 1;
     },
   }));
-  return () => all[Math.floor(Math.random() * COUNTER_KEYS)] as NextRequest;
+  return () => randomOf(all);
+}
+
+function randomOf<Item>(items: readonly Item[]): Item {
+  return items[Math.floor(Math.random() * items.length)] as Item;
 }
 
 function ledgerOf(name: string): Int32Array {

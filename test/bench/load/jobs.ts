@@ -7,6 +7,10 @@ export const COUNTER_KEYS = 10_000;
 export type Requests =
   /** The same call again and again. */
   | { readonly kind: "call"; readonly path: string; readonly body: string }
+  /** Calls without input, each to a random one of these paths. */
+  | { readonly kind: "spread"; readonly paths: readonly string[] }
+  /** Each request comes from a random one of the parts. */
+  | { readonly kind: "mix"; readonly parts: readonly Requests[] }
   /** A random key of the counter; `ledger` names the counts to compare with later. */
   | { readonly kind: "count"; readonly ledger: string }
   /** Sends that are due at one moment, in milliseconds since 1970. */
