@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { AGENT, registerAgent, startAgent } from "./agent.ts";
 import type { DeploymentKind } from "./helpers.ts";
 import { Deployment, Generator } from "./helpers.ts";
 import type { JobResult } from "./load/jobs.ts";
@@ -10,13 +11,12 @@ import { watchOthers } from "./process-usage.ts";
 import type { Idle, Results, Row, Sample } from "./report.ts";
 import { Server } from "./servers.ts";
 import { measureTimers } from "./timers.ts";
-import type { Workload } from "./workloads.ts";
-import { TIMERS, WORKLOADS } from "./workloads.ts";
+import type { Window, Workload } from "./workloads.ts";
+import { TIMERS, WORKLOADS, windowOf } from "./workloads.ts";
 
 const SERVER_PORTS = 3;
 const DEPLOYMENT_PORT_OFFSET = 8;
 const IDLE_MS = 2_000;
-const WARMUP_MS = 500;
 /** The first calls of a process run unoptimized code; they are no part of any round. */
 const FIRST_WARMUP_MS = 3_000;
 const FIRST_WARMUP_CLIENTS = 32;
@@ -35,6 +35,7 @@ export async function compare(
   try {
     await comparison.start(directory, environment);
     for (const kind of options.deployments) await comparison.measure(kind);
+    if (options.workloads.includes(AGENT.name)) await comparison.measureAgent();
   } catch (error) {
     results.errors.push(error instanceof Error ? error.message : String(error));
   } finally {
@@ -89,22 +90,37 @@ class Comparison {
     if (this.#options.workloads.includes(TIMERS)) await this.#measureTimers(kind);
   }
 
+  async measureAgent(): Promise<void> {
+    const [server] = this.#serversFor(AGENT);
+    if (server === undefined) return;
+    this.#deployment?.stop();
+    this.#deployment = await startAgent(this.#options.portBase);
+    await registerAgent(`127.0.0.1:${server.adminPort}`, this.#deployment);
+    await this.#warmUp(AGENT);
+    for (const clients of this.#options.clients) await this.#measureRow("agent", AGENT, clients);
+  }
+
+  #serversFor(workload: Workload): readonly Server[] {
+    return this.#servers.filter(({ target }) => workload !== AGENT || target === "stet");
+  }
+
   async #warmUp(workload: Workload): Promise<void> {
-    for (const server of this.#servers) {
-      await this.#run(server, workload, FIRST_WARMUP_CLIENTS, 0, FIRST_WARMUP_MS);
+    const window = { warmupMs: 0, durationMs: FIRST_WARMUP_MS };
+    for (const server of this.#serversFor(workload)) {
+      await this.#run(server, workload, FIRST_WARMUP_CLIENTS, window);
     }
   }
 
   async #measureRow(kind: DeploymentKind, workload: Workload, clients: number): Promise<void> {
     const row: Row = { deployment: kind, workload: workload.name, clients, samples: [] };
     this.#results.rows.push(row);
+    const servers = this.#serversFor(workload);
+    const window = windowOf(workload, this.#options.seconds * 1000);
     for (let round = 0; round < this.#options.rounds; round += 1) {
       // Who begins changes from round to round.
-      const order = round % 2 === 0 ? this.#servers : this.#servers.toReversed();
-      for (const server of order) {
-        const durationMs = this.#options.seconds * 1000;
+      for (const server of round % 2 === 0 ? servers : servers.toReversed()) {
         const others = this.#watchOthers();
-        const result = await this.#run(server, workload, clients, WARMUP_MS, durationMs);
+        const result = await this.#run(server, workload, clients, window);
         const sample = sampleOf(server, { round, result, othersPercent: others() });
         row.samples.push(sample);
         this.#progress(row, sample);
@@ -116,16 +132,14 @@ class Comparison {
     server: Server,
     workload: Workload,
     clients: number,
-    warmupMs: number,
-    durationMs: number,
+    window: Window,
   ): Promise<JobResult> {
     const result = await this.#requireGenerator().run({
       ports: [server.ingressPort],
       serverPids: [server.pid],
       clients,
       requests: workload.requests(server.target),
-      warmupMs,
-      durationMs,
+      ...window,
     });
     const where = `${server.target}, ${workload.name}, ${clients} clients`;
     if (result.errors > 0) {
@@ -170,10 +184,12 @@ class Comparison {
   #progress(row: Row, sample: Sample): void {
     const { options } = this.#results;
     this.#done += 1;
-    const closed = options.workloads.filter((name) => name !== TIMERS).length;
-    const perDeployment =
-      closed * options.clients.length * options.rounds + options.workloads.length - closed;
-    const total = perDeployment * options.deployments.length * options.targets.length;
+    const { workloads, clients, rounds, deployments, targets } = options;
+    const perLoop = clients.length * rounds;
+    const loops = WORKLOADS.filter(({ name }) => workloads.includes(name)).length;
+    const perDeployment = loops * perLoop + (workloads.includes(TIMERS) ? 1 : 0);
+    const agent = workloads.includes(AGENT.name) ? this.#serversFor(AGENT).length * perLoop : 0;
+    const total = perDeployment * deployments.length * targets.length + agent;
     console.error(
       `[${this.#done}/${total}] ${row.deployment} ${row.workload} ${row.clients} clients, ` +
         `${sample.target}: ${sample.perSecond.toFixed(0)}/s, p50 ${sample.p50Ms.toFixed(2)} ms, ` +

@@ -19,7 +19,7 @@ const ARRIVAL_TIMEOUT_MS = 60_000;
 const POLL_MS = 25;
 
 /** Kinds of deployments. */
-export type DeploymentKind = "light" | "sdk" | "sdk-grpc";
+export type DeploymentKind = "light" | "sdk" | "sdk-grpc" | "agent";
 
 /** The process that sends requests. */
 export class Generator {

@@ -114,6 +114,7 @@ class LimitsBench {
       clients: Math.max(...this.#options.clients),
       requests,
       warmupMs: 0,
+      countsDrain: true,
       ...amount,
     });
     if (result.errors > 0) this.#errors.push(`${result.errors} errors: ${result.firstError}`);

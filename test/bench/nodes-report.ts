@@ -1,5 +1,7 @@
-/** What a cluster is worth beside one node: table, ratios, goals. */
+/** Prints a cluster's times and counts, and its ratios to one node and to other servers. */
+import { COUNT_NAMES, type Counts, formatCounts } from "./counts.ts";
 import { align, median } from "./report.ts";
+import { AT_LEADER } from "./workloads.ts";
 
 /** One measurement of one cluster. */
 export interface NodesSample {
@@ -8,6 +10,8 @@ export interface NodesSample {
   readonly nodes: number;
   readonly workload: string;
   readonly clients: number;
+  /** An early sample is taken in the middle of the warm-up. */
+  readonly phase: "early" | "warm";
   readonly round: number;
   readonly perSecond: number;
   readonly p50Ms: number;
@@ -16,85 +20,129 @@ export interface NodesSample {
   readonly cpuUs: number;
   /** How busy everything but cluster, load and deployment kept the processors, in percent. */
   readonly othersPercent: number;
+  /** The share of V8's helper threads in the CPU time. It shows whether the nodes still compile. */
+  readonly helperPercent: number;
+  /** Per call. Restate has none. */
+  readonly counts: Counts | undefined;
 }
 
-/** What a cluster should reach of the calls per second of one node, on the same machine. */
-const SHARE_GOAL = 0.6;
+type Measure = "perSecond" | "p50Ms" | "p99Ms" | "cpuUs" | "othersPercent" | "helperPercent";
+type Row = Pick<NodesSample, "server" | "nodes" | "workload" | "clients">;
 
-type Measure = "perSecond" | "p50Ms" | "p99Ms" | "cpuUs" | "othersPercent";
-type Selection = Partial<Pick<NodesSample, "server" | "nodes" | "workload" | "clients">>;
+/** Compares a row with the one that differs from it by `beside`. */
+interface Ratio {
+  readonly measure: "perSecond" | "cpuUs";
+  readonly beside: Partial<Row>;
+  /** By workload, for three nodes of Stet: the least rate, or the most CPU time. */
+  readonly goals?: Readonly<Record<string, number>>;
+}
 
-/** A row per cluster and workload. */
+const GOAL_NODES = 3;
+const RATIOS: readonly Ratio[] = [
+  {
+    measure: "perSecond",
+    beside: { server: "oracle" },
+    goals: { plain: 6.5, counter: 5.5, steps: 8, [AT_LEADER]: 7 },
+  },
+  {
+    measure: "cpuUs",
+    beside: { nodes: 1 },
+    goals: { plain: 2.6, counter: 2.6, steps: 2.6, [AT_LEADER]: 2.3 },
+  },
+  { measure: "perSecond", beside: { nodes: 1 } },
+  { measure: "perSecond", beside: { server: "baseline" } },
+  { measure: "cpuUs", beside: { server: "baseline" } },
+];
+
 export function formatNodes(samples: readonly NodesSample[]): string {
-  const head = ["server", "workload", "nodes", "clients", "calls/s", "p50 ms", "p99 ms"];
-  head.push("CPU µs/call", "others");
+  const tables = [timesOf(samples), countsOf(samples), ratiosOf(samples)];
+  return tables.flatMap((table) => (table.length > 1 ? [align(table)] : [])).join("\n\n");
+}
+
+function timesOf(samples: readonly NodesSample[]): string[][] {
+  const head = ["workload", "server", "clients", "calls/s", "p50 ms", "p99 ms", "CPU µs/call"];
   const rows = rowsOf(samples).map((row) => {
-    const value = (measure: Measure): number => median(pick(samples, row).map((s) => s[measure]));
-    return [
-      row.server,
-      row.workload,
-      String(row.nodes),
-      String(row.clients),
-      value("perSecond").toFixed(0),
-      value("p50Ms").toFixed(1),
-      value("p99Ms").toFixed(1),
-      value("cpuUs").toFixed(0),
-      `${value("othersPercent").toFixed(0)}%`,
-    ];
+    const cell = (measure: Measure, digits = 0, phase: NodesSample["phase"] = "warm") =>
+      format(median(pick(samples, row, phase).map((sample) => sample[measure])), digits);
+    const warm = [cell("perSecond"), cell("p50Ms", 1), cell("p99Ms", 1), cell("cpuUs")];
+    const early = [cell("perSecond", 0, "early"), cell("cpuUs", 0, "early")];
+    return [...titleOf(row), ...warm, cell("helperPercent"), cell("othersPercent"), ...early];
   });
-  return [align([head, ...rows]), "", ...ratios(samples)].join("\n");
+  return [[...head, "V8 %", "others %", "early calls/s", "early µs"], ...rows];
 }
 
-/** Ratios within a round, of which the median counts: whatever else runs hits both sides. */
-function ratios(samples: readonly NodesSample[]): readonly string[] {
-  const lines: string[] = [];
-  for (const row of rowsOf(samples).filter(({ nodes }) => nodes > 1)) {
-    const { server, nodes, workload, clients } = row;
-    const place = `${workload}, ${clients} clients`;
-    const share = ratio(samples, row, { ...row, nodes: 1 });
-    const isReached = share >= SHARE_GOAL;
-    const goal = server === "stet" ? ` (wanted ${SHARE_GOAL}: ${word(isReached)})` : "";
-    lines.push(`${place}: ${nodes} nodes of ${server} reach ${share.toFixed(2)} of one${goal}`);
-    if (server === "stet") continue;
-    const stet = { ...row, server: "stet" };
-    const many = ratio(samples, stet, row);
-    const one = ratio(samples, { ...stet, nodes: 1 }, { ...row, nodes: 1 });
-    const isAhead = server === "oracle" ? ` (wanted as much or more: ${word(many >= one)})` : "";
-    lines.push(
-      `${place}: stet beside ${server} ${many.toFixed(2)}x with ${nodes} nodes, ` +
-        `${one.toFixed(2)}x with one${isAhead}`,
-    );
-  }
-  return lines;
+function countsOf(samples: readonly NodesSample[]): string[][] {
+  const rows = rowsOf(samples).flatMap((row) => {
+    const counts = pick(samples, row, "warm").flatMap((sample) => sample.counts ?? []);
+    return counts.length === 0 ? [] : [[...titleOf(row), ...formatCounts(counts)]];
+  });
+  return [["per call", "server", "clients", ...COUNT_NAMES], ...rows];
 }
 
-function ratio(samples: readonly NodesSample[], above: Selection, below: Selection): number {
+function ratiosOf(samples: readonly NodesSample[]): string[][] {
+  const rows = RATIOS.flatMap((ratio) =>
+    rowsOf(samples).flatMap((row) => {
+      const other = { ...row, ...ratio.beside };
+      const isComparable = row.server === "stet" || other.server === row.server;
+      if (!isComparable || labelOf(other) === labelOf(row)) return [];
+      // Only a cluster of this build goes to the leaders. The others run the usual counter.
+      if (row.workload === AT_LEADER) other.workload = "counter";
+      const ratioIn = (phase: NodesSample["phase"]) =>
+        medianRatio(pick(samples, row, phase), pick(samples, other, phase), ratio.measure);
+      const warm = ratioIn("warm");
+      if (Number.isNaN(warm)) return [];
+      const unit = ratio.measure === "cpuUs" ? "CPU per call" : "calls/s";
+      const title = [row.workload, `${unit}: ${labelOf(row)} / ${labelOf(other)}`];
+      const figures = [String(row.clients), format(ratioIn("early"), 2), format(warm, 2)];
+      return [[...title, ...figures, verdictOf(ratio, row, warm)]];
+    }),
+  );
+  return [["workload", "ratio", "clients", "early", "warm", "wanted"], ...rows];
+}
+
+function verdictOf({ goals, measure }: Ratio, row: Row, value: number): string {
+  const goal = goals?.[row.workload];
+  if (goal === undefined || row.server !== "stet" || row.nodes !== GOAL_NODES) return "";
+  const isReached = measure === "cpuUs" ? value <= goal : value >= goal;
+  return `${goal.toFixed(1)}: ${isReached ? "reached" : "MISSED"}`;
+}
+
+/** Each ratio is taken within a round, so that other load on the machine affects both sides. */
+function medianRatio(
+  above: readonly NodesSample[],
+  below: readonly NodesSample[],
+  measure: Measure,
+): number {
   return median(
-    pick(samples, above).flatMap(({ round, perSecond }) => {
-      const other = pick(samples, below).find((sample) => sample.round === round);
-      return other === undefined ? [] : [perSecond / other.perSecond];
+    above.flatMap((sample) => {
+      const other = below.find(({ round }) => round === sample.round);
+      return other === undefined ? [] : [sample[measure] / other[measure]];
     }),
   );
 }
 
-function rowsOf(samples: readonly NodesSample[]): readonly Required<Selection>[] {
-  const rows = new Map<string, Required<Selection>>();
+function rowsOf(samples: readonly NodesSample[]): readonly Row[] {
+  const rows = new Map<string, Row>();
   for (const { server, nodes, workload, clients } of samples) {
-    rows.set([workload, clients, server, nodes].join(), { server, nodes, workload, clients });
+    const row = { server, nodes, workload, clients };
+    rows.set(titleOf(row).join(), row);
   }
   return [...rows.values()];
 }
 
-function pick(samples: readonly NodesSample[], selection: Selection): readonly NodesSample[] {
-  return samples.filter(
-    ({ server, nodes, workload, clients }) =>
-      server === selection.server &&
-      nodes === selection.nodes &&
-      workload === selection.workload &&
-      clients === selection.clients,
-  );
+function pick(samples: readonly NodesSample[], row: Row, phase: NodesSample["phase"]) {
+  const title = titleOf(row).join();
+  return samples.filter((sample) => sample.phase === phase && titleOf(sample).join() === title);
 }
 
-function word(isReached: boolean): string {
-  return isReached ? "reached" : "MISSED";
+function titleOf(row: Row): string[] {
+  return [row.workload, labelOf(row), String(row.clients)];
+}
+
+export function labelOf({ server, nodes }: Pick<Row, "server" | "nodes">): string {
+  return `${nodes} x ${server}`;
+}
+
+function format(value: number, digits: number): string {
+  return Number.isNaN(value) ? "-" : value.toFixed(digits);
 }

@@ -2,47 +2,56 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import process from "node:process";
-import { TestCluster } from "../faults/failover/cluster.ts";
+import { type ClusterNode, TestCluster } from "../faults/failover/cluster.ts";
 import { createNetwork, type Network } from "../faults/failover/network.ts";
+import { AGENT, registerAgent, startAgent } from "./agent.ts";
+import { type Counts, countsPerCall, readCounts } from "./counts.ts";
 import { Deployment, Generator } from "./helpers.ts";
-import type { Job, JobResult } from "./load/jobs.ts";
-import { formatNodes, type NodesSample } from "./nodes-report.ts";
+import { findKeyLeaders } from "./key-leaders.ts";
+import type { Job, JobResult, Requests } from "./load/jobs.ts";
+import { formatNodes, labelOf, type NodesSample } from "./nodes-report.ts";
 import type { Options } from "./options.ts";
-import { watchOthers } from "./process-usage.ts";
+import { watchHelperThreads, watchOthers } from "./process-usage.ts";
 import { formatSummary, readProfiles, summarize } from "./profile-summary.ts";
 import { writeResults } from "./report.ts";
-import { WORKLOADS, type Workload } from "./workloads.ts";
+import { warmUp } from "./warm-up.ts";
+import { AT_LEADER, WORKLOADS, type Workload, windowOf } from "./workloads.ts";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..");
 /** The defaults of both. */
 export const PARTITION_COUNTS = { stet: 12, oracle: 24 };
 const DEPLOYMENT_PORT_OFFSET = 8;
-const WARMUP_MS = 500;
-/**
- * Code is optimized after so many calls, not after some time: several nodes take longer to it. The
- * original is compiled beforehand.
- */
-const FIRST_WARMUP_CALLS = { stet: 40_000, oracle: 5_000 };
-const FIRST_WARMUP_CLIENTS = 128;
-const FIRST_WARMUP_MS_MAX = 60_000;
+/** The early round comes after this many calls, and shows a server soon after its start. */
+const EARLY_CALLS = { stet: 40_000, oracle: 5_000 };
+const WARM_UP_CLIENTS = 128;
 const PROFILE_INTERVAL_US = 500;
 
 interface Contender {
   readonly server: string;
+  readonly nodes: number;
   readonly cluster: TestCluster;
   readonly network: Network;
 }
+
+/** A round gives each contender one turn with each workload that it can run. */
+interface Turn {
+  readonly contender: Contender;
+  readonly workload: Workload;
+  readonly goesToLeaders?: boolean;
+}
+
+type Load = Omit<Job, "kind" | "ports" | "serverPids">;
 
 /** Runs what the options ask for; returns what failed. */
 export async function runNodes(options: Options): Promise<readonly string[]> {
   const bench = new NodesBench(options);
   try {
     await bench.start();
-    for (const workload of WORKLOADS) {
-      if (options.workloads.includes(workload.name)) await bench.measure(workload);
-    }
-    console.log(formatNodes(bench.samples));
-    console.log(`Written to ${writeResults("nodes", { options, samples: bench.samples })}`);
+    await bench.measureCalls();
+    if (options.workloads.includes(AGENT.name)) await bench.measureAgent();
+    const { samples, warmth } = bench;
+    console.log(`${warmth.join("\n")}\n\n${formatNodes(samples)}`);
+    console.log(`Written to ${writeResults("nodes", { options, warmth, samples })}`);
     if (options.isProfiled) await bench.printProfiles();
   } finally {
     await bench.dispose();
@@ -52,6 +61,8 @@ export async function runNodes(options: Options): Promise<readonly string[]> {
 
 class NodesBench {
   readonly samples: NodesSample[] = [];
+  /** How each warm-up has ended. */
+  readonly warmth: string[] = [];
   readonly errors: string[] = [];
   readonly #options: Options;
   readonly #contenders: Contender[] = [];
@@ -66,42 +77,53 @@ class NodesBench {
   }
 
   async start(): Promise<void> {
-    const { targets, baseline, nodeCount, portBase, isProfiled, deployments } = this.#options;
+    const { targets, baseline, nodeCount, singles, portBase, deployments } = this.#options;
     const [kind = "light"] = deployments;
     this.#generator = await Generator.start();
     this.#deployment = await Deployment.start(kind, portBase + DEPLOYMENT_PORT_OFFSET);
-    const sizes = new Set(isProfiled ? [nodeCount] : [1, nodeCount]);
-    for (const size of sizes) {
-      for (const target of targets) await this.#add({ server: target, target, size });
-      if (baseline === undefined) continue;
+    for (const size of new Set([1, nodeCount])) {
+      const isWanted = (server: string) => size === nodeCount || singles.includes(server);
+      for (const target of targets.filter(isWanted)) {
+        await this.#add({ server: target, target, size });
+      }
+      if (baseline === undefined || !isWanted("baseline")) continue;
       const build = resolve(baseline);
       await this.#add({ server: "baseline", target: "stet", size, build });
     }
   }
 
-  /** Measures all contenders in turns; who begins changes from round to round. */
-  async measure(workload: Workload): Promise<void> {
+  /** Measures all workloads but the agent. They share most code, so one mix warms them all. */
+  async measureCalls(): Promise<void> {
+    const { workloads: names, scaleDivisor, warmUpSeconds, rounds } = this.#options;
+    const hasCounter = names.includes("counter") || names.includes(AT_LEADER);
+    const workloads = WORKLOADS.filter(({ name }) =>
+      name === "counter" ? hasCounter : names.includes(name),
+    );
+    if (workloads.length === 0) return;
+    const turns = workloads.flatMap((workload) => this.#turnsOf(workload));
     for (const contender of this.#contenders) {
-      await this.#run(contender, workload, {
-        clients: FIRST_WARMUP_CLIENTS,
-        durationMs: FIRST_WARMUP_MS_MAX,
-        total: FIRST_WARMUP_CALLS[contender.cluster.target],
-      });
+      const total = Math.ceil(EARLY_CALLS[contender.cluster.target] / scaleDivisor);
+      console.error(`Sending the first ${total} calls to ${labelOf(contender)}`);
+      await this.#run(contender, { ...mixOf(contender, workloads, warmUpSeconds * 1_000), total });
     }
-    for (const clients of this.#options.clients) {
-      for (let round = 0; round < this.#options.rounds; round += 1) {
-        const order = round % 2 === 0 ? this.#contenders : this.#contenders.toReversed();
-        for (const contender of order) {
-          const durationMs = this.#options.seconds * 1000;
-          const pids = [process.pid, this.#parts.generator.pid, this.#parts.deployment.pid];
-          const others = watchOthers([...pids, ...pidsOf(contender)]);
-          const result = await this.#run(contender, workload, { clients, durationMs });
-          const facts = { workload: workload.name, clients, round, othersPercent: others() };
-          this.#note({ ...facts, ...sampleOf(contender, result) });
-        }
-      }
+    await this.#takeRounds(turns, "early", 1);
+    for (const contender of this.#contenders) await this.#warmUp(contender, workloads);
+    await this.#takeRounds(turns, "warm", rounds);
+    if (hasCounter) await this.#checkCounters();
+  }
+
+  /** The agent has its own warm-up, since in a mix its long turns would occupy all clients. */
+  async measureAgent(): Promise<void> {
+    const contenders = this.#contenders.filter(({ cluster }) => cluster.target === "stet");
+    this.#deployment?.stop();
+    this.#deployment = await startAgent(this.#options.portBase);
+    for (const contender of contenders) {
+      const { addresses } = contender.cluster.nodes[0] as ClusterNode;
+      await registerAgent(addresses.admin, this.#deployment);
+      await this.#warmUp(contender, [AGENT]);
     }
-    if (workload.name === "counter") await this.#checkCounters();
+    const turns = contenders.map((contender) => ({ contender, workload: AGENT }));
+    await this.#takeRounds(turns, "warm", this.#options.rounds);
   }
 
   /** Ends the clusters, which makes them write their profiles, and prints those node by node. */
@@ -147,7 +169,7 @@ class NodesBench {
       partitionCount: PARTITION_COUNTS[choice.target],
       environment: this.#options.isProfiled ? this.#profilerSettings() : {},
     });
-    this.#contenders.push({ server, cluster, network });
+    this.#contenders.push({ server, nodes: size, cluster, network });
     await cluster.spreadLeaders();
     await cluster.register(`http://127.0.0.1:${this.#parts.deployment.port}`);
   }
@@ -158,20 +180,69 @@ class NodesBench {
     return { NODE_OPTIONS: [...flags, `--cpu-prof-dir=${this.#profileFolder}`].join(" ") };
   }
 
-  async #run(
-    contender: Contender,
-    workload: Workload,
-    amount: Pick<Job, "clients" | "durationMs" | "total">,
-  ): Promise<JobResult> {
-    const { server, cluster } = contender;
-    const result = await this.#parts.generator.run({
-      ports: cluster.nodes.map(({ addresses }) => portOf(addresses.ingress)),
-      serverPids: pidsOf(contender),
-      requests: workload.requests(labelOf(contender)),
-      warmupMs: WARMUP_MS,
-      ...amount,
+  #turnsOf(workload: Workload): readonly Turn[] {
+    const isRouted = workload.name === "counter" && this.#options.workloads.includes(AT_LEADER);
+    return this.#contenders.flatMap((contender) => {
+      const turn = { contender, workload };
+      const canRoute = contender.server === "stet" && contender.nodes > 1;
+      return isRouted && canRoute ? [turn, { ...turn, goesToLeaders: true }] : [turn];
     });
-    const where = `${labelOf(contender)}, ${workload.name}, ${amount.clients} clients`;
+  }
+
+  async #warmUp(contender: Contender, workloads: readonly Workload[]): Promise<void> {
+    const warmth = await warmUp({
+      label: `${labelOf(contender)} (${workloads.map(({ name }) => name).join(", ")})`,
+      target: contender.cluster.target,
+      pids: pidsOf(contender),
+      secondsMax: this.#options.warmUpSeconds,
+      load: (durationMs) => this.#run(contender, mixOf(contender, workloads, durationMs)),
+    });
+    this.warmth.push(warmth);
+  }
+
+  /** Every second round takes the turns in reverse. */
+  async #takeRounds(turns: readonly Turn[], phase: NodesSample["phase"], rounds: number) {
+    for (const clients of this.#options.clients) {
+      for (let round = 0; round < rounds; round += 1) {
+        for (const turn of round % 2 === 0 ? turns : turns.toReversed()) {
+          this.#note({ ...(await this.#takeTurn(turn, clients)), phase, round });
+        }
+      }
+    }
+  }
+
+  async #takeTurn(turn: Turn, clients: number): Promise<Omit<NodesSample, "phase" | "round">> {
+    const { contender, workload } = turn;
+    const requests = await requestsOf(turn);
+    const before = await countsOf(contender);
+    const pids = [process.pid, this.#parts.generator.pid, this.#parts.deployment.pid];
+    const others = watchOthers([...pids, ...pidsOf(contender)]);
+    const window = windowOf(workload, this.#options.seconds * 1_000);
+    const helpers = watchHelperThreads(pidsOf(contender));
+    const result = await this.#run(contender, { requests, clients, ...window });
+    const [othersPercent, helperPercent] = [others(), helpers() * 100];
+    if (result.answers === 0) this.errors.push(`${labelOf(contender)}: a round had no answer`);
+    const after = await countsOf(contender);
+    return {
+      server: contender.server,
+      nodes: contender.nodes,
+      workload: turn.goesToLeaders === true ? AT_LEADER : workload.name,
+      clients,
+      perSecond: result.answers / result.seconds,
+      p50Ms: result.p50Ms,
+      p99Ms: result.p99Ms,
+      cpuUs: (result.serverCpuMs * 1000) / result.answers,
+      othersPercent,
+      helperPercent,
+      counts: before && after && countsPerCall(before, after, result.sent),
+    };
+  }
+
+  async #run(contender: Contender, load: Load): Promise<JobResult> {
+    const { server, cluster } = contender;
+    const servers = { ports: portsOf(contender), serverPids: pidsOf(contender) };
+    const result = await this.#parts.generator.run({ ...servers, ...load });
+    const where = `${labelOf(contender)}, ${load.clients} clients`;
     if (result.errors > 0) {
       this.errors.push(`${where}: ${result.errors} errors, first: ${result.firstError}`);
     }
@@ -185,8 +256,7 @@ class NodesBench {
   async #checkCounters(): Promise<void> {
     for (const contender of this.#contenders) {
       const ledger = labelOf(contender);
-      for (const { addresses } of contender.cluster.nodes) {
-        const port = portOf(addresses.ingress);
+      for (const port of portsOf(contender)) {
         const { differences } = await this.#parts.generator.check({ port, ledger });
         this.errors.push(...differences.map((text) => `${ledger}, ${text}`));
       }
@@ -195,32 +265,40 @@ class NodesBench {
 
   #note(sample: NodesSample): void {
     this.samples.push(sample);
-    const { server, nodes, clients, perSecond, p50Ms, p99Ms, cpuUs, othersPercent } = sample;
+    const { phase, workload, clients, perSecond, p50Ms, p99Ms, cpuUs, othersPercent } = sample;
     console.error(
-      `${sample.workload} ${clients} clients, ${nodes} x ${server}: ${perSecond.toFixed(0)}/s, ` +
+      `${phase} ${workload}, ${clients} clients, ${labelOf(sample)}: ${perSecond.toFixed(0)}/s, ` +
         `p50 ${p50Ms.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms, CPU ${cpuUs.toFixed(0)} µs/call, ` +
         `others ${othersPercent.toFixed(0)}%`,
     );
   }
 }
 
-function sampleOf({ server, cluster }: Contender, result: JobResult) {
-  return {
-    server,
-    nodes: cluster.nodes.length,
-    perSecond: result.answers / result.seconds,
-    p50Ms: result.p50Ms,
-    p99Ms: result.p99Ms,
-    cpuUs: (result.serverCpuMs * 1000) / result.answers,
-  };
+function mixOf(contender: Contender, workloads: readonly Workload[], durationMs: number): Load {
+  const parts = workloads.map(({ requests }) => requests(labelOf(contender)));
+  const window = { warmupMs: 0, durationMs, countsDrain: true };
+  return { requests: { kind: "mix", parts }, clients: WARM_UP_CLIENTS, ...window };
+}
+
+async function requestsOf({ contender, workload, goesToLeaders }: Turn): Promise<Requests> {
+  const ledger = labelOf(contender);
+  if (goesToLeaders !== true) return workload.requests(ledger);
+  return { kind: "count", ledger, portIndexes: await findKeyLeaders(portsOf(contender)) };
+}
+
+async function countsOf({ cluster }: Contender): Promise<Counts | undefined> {
+  if (cluster.target !== "stet") return undefined;
+  return await readCounts(
+    cluster.nodes.map(({ process, addresses }) => ({ pid: process.pid, address: addresses.node })),
+  );
 }
 
 function pidsOf({ cluster }: Contender): readonly number[] {
   return cluster.nodes.map(({ process }) => process.pid);
 }
 
-function labelOf({ server, cluster }: Contender): string {
-  return `${cluster.nodes.length} x ${server}`;
+function portsOf({ cluster }: Contender): readonly number[] {
+  return cluster.nodes.map(({ addresses }) => portOf(addresses.ingress));
 }
 
 export function portOf(address: string): number {

@@ -1,9 +1,10 @@
 /** The command line of the benchmark. */
 import { parseArgs } from "node:util";
 import { readFlags, UsageError } from "../fixtures/usage-error.ts";
+import { AGENT } from "./agent.ts";
 import type { DeploymentKind } from "./helpers.ts";
 import type { Target } from "./servers.ts";
-import { TIMERS, WORKLOADS } from "./workloads.ts";
+import { AT_LEADER, TIMERS, WORKLOADS } from "./workloads.ts";
 
 const SCALE_PARTS = [
   "suspended",
@@ -19,7 +20,10 @@ const SCALE_PARTS = [
 ] as const;
 const CONSOLE_PARTS = ["index", "requests", "pages", "consoles", "calls"] as const;
 const LIMIT_PAIRS = ["plain", "scope", "key", "permit"] as const;
-const WORKLOAD_NAMES = [...WORKLOADS.map(({ name }) => name), TIMERS];
+const CLOSED_LOOPS = [...WORKLOADS, AGENT].map(({ name }) => name);
+const WORKLOAD_NAMES = [...CLOSED_LOOPS, TIMERS];
+const NODES_WORKLOADS = [...CLOSED_LOOPS, AT_LEADER];
+const SINGLES = ["stet", "oracle", "baseline", "none"];
 
 export const HELP = `Usage: node test/bench/run.ts [options]
 
@@ -28,6 +32,7 @@ logs to disk. Prints a table and writes everything to .bench/results-<time>.json
 
 Options:
   --only NAME,…        workloads: ${WORKLOAD_NAMES.join(", ")} (default: all)
+                       with --nodes: ${NODES_WORKLOADS.join(", ")}
                        with --scale: ${SCALE_PARTS.join(", ")}
                        with --console: ${CONSOLE_PARTS.join(", ")}
                        with --limits: ${LIMIT_PAIRS.join(", ")}
@@ -38,11 +43,13 @@ Options:
   --seconds N          measured time per round and server (default: 1.5)
                        with --scale: how long the overload lasts (default: 300)
   --warm-up N          with --nodes and --limits: the most seconds for which a server is warmed
-                       (default: 120)
+                       (default: 150)
   --port-base N        first of ten ports on the loopback interface (default: 20600)
   --nodes N            one node beside a cluster of N on this machine, load on all of its ingresses
                        (defaults: stet, light, counter, 128 clients, 4 rounds of 3 seconds); with
                        --profile a profile per node of the cluster
+  --singles NAME,…     with --nodes: the servers that also run as one node: stet, oracle, baseline,
+                       or none (default: all of them; with --profile, none)
   --baseline FOLDER    CPU time per call beside another build, such as ../before/.build;
                        with --nodes, that build takes part in the same rounds
   --profile            only Stet, under the CPU profiler; prints where the time went (defaults:
@@ -59,7 +66,8 @@ Options:
                        and --console it only keeps the data
   --calls-per-second N with --sql: calls beside the statements (default: 1000)
   --scale-divisor N    makes the amounts of --scale, --sql and --console smaller by this factor, or
-                       larger if it is below one (default: 1)
+                       larger if it is below one (default: 1); with --nodes, the calls before the
+                       early round
   --ways               only Stet: HTTP/1.1, HTTP/2, gRPC and streams of sends; handlers over
                        HTTP/2 and gRPC, and those that dialled in
   --limits             only Stet: CPU time of calls under a limit that has capacity, beside the
@@ -108,6 +116,8 @@ export interface Options {
   readonly portBase: number;
   /** Size of the cluster that is compared with one node. */
   readonly nodeCount: number;
+  /** The servers that run as one node beside their cluster. */
+  readonly singles: readonly string[];
   /** Folder of another built Stet to measure beside. */
   readonly baseline: string | undefined;
   readonly isProfiled: boolean;
@@ -156,10 +166,11 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   const isAlone = !["compare", "profile", "sql", "journals"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
+  const workloadNames = mode === "nodes" ? NODES_WORKLOADS : WORKLOAD_NAMES;
   const hasOwnParts = ["scale", "sql", "console", "limits"].includes(mode);
   return {
     mode,
-    workloads: hasOwnParts ? [] : list("only", only, WORKLOAD_NAMES),
+    workloads: hasOwnParts ? [] : list("only", only, workloadNames),
     targets: mode === "profile" ? ["stet"] : list("targets", targets, ["oracle", "stet"]),
     deployments: list("deployment", values.deployment ?? fallback.deployment, ["light", "sdk"]),
     clients: (values.clients ?? fallback.clients).split(",").map((text) => number("clients", text)),
@@ -168,6 +179,7 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
     warmUpSeconds: number("warm-up", values["warm-up"]),
     portBase: number("port-base", values["port-base"]),
     nodeCount: number("nodes", values.nodes ?? "1"),
+    singles: list("singles", values.singles ?? (values.profile ? "none" : undefined), SINGLES),
     baseline: values.baseline,
     isProfiled: values.profile,
     data: values.data,
@@ -190,9 +202,10 @@ function parse(parameters: readonly string[]) {
         clients: { type: "string" },
         rounds: { type: "string" },
         seconds: { type: "string" },
-        "warm-up": { type: "string", default: "120" },
+        "warm-up": { type: "string", default: "150" },
         "port-base": { type: "string", default: "20600" },
         nodes: { type: "string" },
+        singles: { type: "string" },
         baseline: { type: "string" },
         profile: { type: "boolean", default: false },
         scale: { type: "boolean", default: false },

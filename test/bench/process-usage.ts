@@ -47,8 +47,16 @@ export function totalCpuMs(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + cpuMs(pid), 0);
 }
 
-/** CPU time of V8's helper threads, which compile and collect garbage, in milliseconds. */
-export function helperThreadsCpuMs(pids: readonly number[]): number {
+/**
+ * Begins to watch V8's helper threads, which compile and collect garbage. The function returns
+ * their share in the CPU time of the processes since then.
+ */
+export function watchHelperThreads(pids: readonly number[]): () => number {
+  const [helpersMs, allMs] = [helperThreadsCpuMs(pids), totalCpuMs(pids)];
+  return () => (helperThreadsCpuMs(pids) - helpersMs) / (totalCpuMs(pids) - allMs);
+}
+
+function helperThreadsCpuMs(pids: readonly number[]): number {
   const threadMs = (pid: number, thread: number): number => {
     const read = (file: string) => readFileSync(`/proc/${pid}/task/${thread}/${file}`, "utf8");
     return read("comm").includes("V8Worker") ? Number.parseInt(read("schedstat"), 10) / 1e6 : 0;

@@ -1,6 +1,6 @@
 /** Loads a server until more load no longer makes it faster. */
 import type { JobResult } from "./load/jobs.ts";
-import { helperThreadsCpuMs } from "./process-usage.ts";
+import { watchHelperThreads } from "./process-usage.ts";
 import type { Target } from "./servers.ts";
 
 export interface WarmUpOptions {
@@ -10,27 +10,27 @@ export interface WarmUpOptions {
   readonly pids: readonly number[];
   /** The warm-up ends after this time, even if the server is not warm. */
   readonly secondsMax: number;
-  /** Keeps the server busy for a time, and counts from the first request on. */
+  /** Keeps the server busy for a time, and counts from the first request to the last answer. */
   readonly load: (durationMs: number) => Promise<JobResult>;
 }
 
 /** One stretch of load. */
-export interface Slice {
+interface Slice {
   readonly perSecond: number;
   /** The share of V8's helper threads in the server's CPU time. */
   readonly helperShare: number;
 }
 
 const SLICE_MS = 2_500;
-/** The helper threads also collect garbage, so their share never falls to zero. */
-const HELPER_SHARE_MAX = 0.1;
+/** The helper threads also collect garbage, so they keep a small share. */
+const HELPER_SHARE_MAX = 0.05;
 /** A rate is steady if it is at most this much above the best earlier one. */
 const RATE_GAIN_MAX = 1.05;
 /** V8 compiles in bursts, so one quiet slice proves nothing. */
 const QUIET_SLICES = 2;
 
 /** Stet is warm when V8 has stopped compiling, and Restate when its rate has stopped rising. */
-export function isWarm(target: Target, slices: readonly Slice[]): boolean {
+function isWarm(target: Target, slices: readonly Slice[]): boolean {
   if (slices.length < QUIET_SLICES) return false;
   const latest = slices.slice(-QUIET_SLICES);
   if (target === "stet") return latest.every(({ helperShare }) => helperShare <= HELPER_SHARE_MAX);
@@ -44,9 +44,9 @@ export async function warmUp(options: WarmUpOptions): Promise<string> {
   const slices: Slice[] = [];
   let [calls, seconds, state] = [0, 0, ""];
   while (!isWarm(target, slices) && seconds < secondsMax) {
-    const helpersBeforeMs = helperThreadsCpuMs(pids);
+    const helpers = watchHelperThreads(pids);
     const result = await load(Math.min(SLICE_MS, secondsMax * 1_000));
-    const helperShare = (helperThreadsCpuMs(pids) - helpersBeforeMs) / result.serverCpuMs;
+    const helperShare = helpers();
     const perSecond = result.answers / result.seconds;
     slices.push({ perSecond, helperShare });
     calls += result.answers;

@@ -27,8 +27,13 @@ const ledgers = new Map<string, Int32Array>();
 
 interface NextRequest {
   readonly bytes: Buffer;
+  /** Undefined if the request may go to any port. */
+  readonly portIndex?: number | undefined;
   readonly onAnswered?: () => void;
 }
+
+/** A client has one connection, or one to each port if its requests choose their port. */
+type Client = readonly LoadConnection[];
 
 function nextOf(requests: Requests): () => NextRequest {
   if (requests.kind === "call") {
@@ -53,6 +58,7 @@ function nextOf(requests: Requests): () => NextRequest {
   const counts = ledgerOf(requests.ledger);
   const all = Array.from({ length: COUNTER_KEYS }, (_, key) => ({
     bytes: serialize(`/${SERVICES.counter}/${key}/add`, "null"),
+    portIndex: requests.portIndexes?.[key],
     onAnswered: () => {
       counts[key] = (counts[key] ?? 0) + 1;
     },
@@ -93,17 +99,12 @@ class Run {
   }
 
   async execute(): Promise<JobResult> {
-    const { clients, ports, serverPids, warmupMs, durationMs } = this.#job;
-    const onFailure = (error: Error) => this.#onConnectionLost(error);
-    const connections = await Promise.all(
-      Array.from({ length: clients }, (_, client) =>
-        LoadConnection.open(ports[client % ports.length] as number, onFailure),
-      ),
-    );
+    const { serverPids, warmupMs, durationMs, countsDrain = false } = this.#job;
+    const clients = await this.#connect();
     this.#isMeasuring = warmupMs === 0;
     let startMs = performance.now();
     let startCpuMs = totalCpuMs(serverPids);
-    for (const connection of connections) this.#send(connection);
+    for (const client of clients) this.#send(client);
     if (warmupMs > 0) {
       await this.#passed(warmupMs);
       this.#isMeasuring = true;
@@ -111,18 +112,33 @@ class Run {
       startCpuMs = totalCpuMs(serverPids);
     }
     await this.#passed(durationMs);
+    this.#isOver = true;
+    if (countsDrain) await this.#drain();
     const seconds = (performance.now() - startMs) / 1000;
     const serverCpuMs = totalCpuMs(serverPids) - startCpuMs;
     const result = this.#summarize(seconds, serverCpuMs);
     this.#isMeasuring = false;
-    this.#isOver = true;
-    await this.#drain();
-    for (const connection of connections) connection.close();
+    if (!countsDrain) await this.#drain();
+    for (const connection of clients.flat()) connection.close();
     return { ...result, errors: this.#errors, firstError: this.#firstError };
   }
 
-  #send(connection: LoadConnection): void {
-    const { bytes, onAnswered } = this.#next();
+  #connect(): Promise<readonly Client[]> {
+    const { clients, ports, requests } = this.#job;
+    const choosesPorts = requests.kind === "count" && requests.portIndexes !== undefined;
+    const open = (port: number) =>
+      LoadConnection.open(port, (error) => this.#onConnectionLost(error));
+    return Promise.all(
+      Array.from({ length: clients }, (_, client) => {
+        const own = choosesPorts ? ports : [ports[client % ports.length] as number];
+        return Promise.all(own.map(open));
+      }),
+    );
+  }
+
+  #send(client: Client): void {
+    const { bytes, portIndex = 0, onAnswered } = this.#next();
+    const connection = client[portIndex] as LoadConnection;
     const startMs = performance.now();
     this.#underWay += 1;
     this.#sent += 1;
@@ -135,22 +151,22 @@ class Run {
         this.#answers += 1;
       }
       const isEnough = this.#sent >= (this.#job.total ?? Number.POSITIVE_INFINITY);
-      if (!this.#isOver && !isEnough) this.#sendNext(connection, startMs);
+      if (!this.#isOver && !isEnough) this.#sendNext(client, startMs);
       else if (this.#underWay === 0) this.#finished.resolve();
     });
   }
 
-  #sendNext(connection: LoadConnection, lastMs: number): void {
+  #sendNext(client: Client, lastMs: number): void {
     const restMs = lastMs + (this.#job.everyMs ?? 0) - performance.now();
     if (restMs <= 0) {
-      this.#send(connection);
+      this.#send(client);
       return;
     }
     // It counts as under way, so that the run does not end before.
     this.#underWay += 1;
     setTimeout(() => {
       this.#underWay -= 1;
-      if (!this.#isOver) this.#send(connection);
+      if (!this.#isOver) this.#send(client);
       else if (this.#underWay === 0) this.#finished.resolve();
     }, restMs);
   }
@@ -186,6 +202,7 @@ class Run {
     const at = (part: number): number => sorted[Math.floor((answers - 1) * part)] ?? 0;
     return {
       answers,
+      sent: this.#sent,
       errors: 0,
       firstError: undefined,
       seconds,

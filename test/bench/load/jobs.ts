@@ -12,7 +12,12 @@ export type Requests =
   /** Each request comes from a random one of the parts. */
   | { readonly kind: "mix"; readonly parts: readonly Requests[] }
   /** A random key of the counter; `ledger` names the counts to compare with later. */
-  | { readonly kind: "count"; readonly ledger: string }
+  | {
+      readonly kind: "count";
+      readonly ledger: string;
+      /** By key, the index of the job's port to which its calls go. */
+      readonly portIndexes?: readonly number[];
+    }
   /** Sends that are due at one moment, in milliseconds since 1970. */
   | { readonly kind: "send"; readonly path: string; readonly dueMs: number };
 
@@ -30,6 +35,8 @@ export interface Job {
   /** Ends after this time, or after `total` answers. */
   readonly durationMs: number;
   readonly total?: number;
+  /** Measures until the requests that are under way at the end have their answers. */
+  readonly countsDrain?: boolean;
   /** Least time between two requests of a client. */
   readonly everyMs?: number;
 }
@@ -79,6 +86,8 @@ export interface MixedResult {
 /** Result of a job: what was answered while it measured. */
 export interface JobResult {
   readonly answers: number;
+  /** All requests of the job, also those before and after the measured time. */
+  readonly sent: number;
   readonly errors: number;
   readonly firstError: string | undefined;
   readonly seconds: number;
