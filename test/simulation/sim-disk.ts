@@ -46,6 +46,8 @@ export class SimDisk {
     failNext: undefined,
     failRemovals: 0,
   };
+  /** Writes to files so far. */
+  writeCount = 0;
   readonly #world: SimWorld;
   readonly #random: SimRandom;
   #files = new Map<string, SimFileContents>();
@@ -136,6 +138,7 @@ export class SimDisk {
     this.#files.set(name, contents);
     return {
       write: (parts, position, callback) => {
+        this.writeCount++;
         const data = Buffer.concat(parts);
         this.#operate(process, callback, {
           needsSpace: position + data.length > contents.bytes.length,

@@ -35,6 +35,10 @@ export class SimNetwork {
   readonly faults: SimNetworkFaults = { lossOneIn: 0, duplicateOneIn: 0, delayMs: [0.1, 1] };
   /** Raft messages sent so far. */
   sentCount = 0;
+  /** The bytes of those messages. */
+  sentBytes = 0;
+  /** Requests, answers and parts of snapshots sent so far. */
+  transferCount = 0;
   readonly random: SimRandom;
   readonly #world: SimWorld;
   readonly #nodes = new Map<number, Attached>();
@@ -119,6 +123,7 @@ export class SimNetwork {
 
   /** A transfer of a connection: late while the link is cut, lost with either of its ends. */
   transfer(from: number, to: number, run: (target: SimTransport) => void): void {
+    this.transferCount++;
     const sender = this.#nodes.get(from);
     const receiver = this.#nodes.get(to);
     if (sender === undefined || receiver === undefined) return;

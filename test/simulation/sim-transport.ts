@@ -63,6 +63,7 @@ export class SimTransport implements RaftTransport, SnapshotTransport, NodeCalls
   send(nodeId: number, group: number, message: Message): void {
     writeRaftEnvelope(this.#writer.cutTo(0), group, message);
     const bytes = this.#writer.finish();
+    this.#network.sentBytes += bytes.length;
     this.#network.deliver(this.nodeId, nodeId, (target) => target.#takeMessage(bytes, this.nodeId));
   }
 

@@ -1,7 +1,7 @@
 /**
  * What a call costs, in counts that do not depend on the speed of the machine. A budget may be
  * lowered, but never raised: a change that needs more has to save it elsewhere.
- * `flat-costs.test.ts` has the budgets for rows.
+ * `call-costs.test.ts` has the budgets of a cluster, and `flat-costs.test.ts` those of big objects.
  */
 import { once } from "node:events";
 import type { HeapProfiler } from "node:inspector";

@@ -20,6 +20,11 @@ export interface DeploymentFaults {
   thinkMsMax: number;
   /** New requests are refused. */
   isDown: boolean;
+  /**
+   * Data takes this long, and what a handler sends at one moment arrives as one piece. Without it,
+   * each message arrives by itself, after a random time of up to 4 ms.
+   */
+  steadyDelayMs?: number;
 }
 
 /** The side of a stream on which the handler runs. */
@@ -173,6 +178,8 @@ class SimStream implements RequestStream {
   #isServerGone = false;
   #isHandlerGone = false;
   #isReading = true;
+  /** The piece of the response to which the handler can still add. */
+  #openPiece: Uint8Array[] | undefined;
 
   constructor(parts: StreamParts) {
     this.#parts = parts;
@@ -194,7 +201,7 @@ class SimStream implements RequestStream {
         this.#runner = start({
           request,
           version,
-          send: (bytes) => this.#sendToServer(() => this.#parts.handlers.onData(bytes)),
+          send: (bytes) => this.#sendData(bytes),
           end: () => this.#endResponse(),
           cut: () => this.#cut(),
         });
@@ -285,6 +292,23 @@ class SimStream implements RequestStream {
     });
   }
 
+  #sendData(bytes: Uint8Array): void {
+    const { deployment, handlers } = this.#parts;
+    if (deployment.faults.steadyDelayMs === undefined) {
+      this.#sendToServer(() => handlers.onData(bytes));
+      return;
+    }
+    if (this.#openPiece === undefined) {
+      const piece: Uint8Array[] = [];
+      this.#openPiece = piece;
+      deployment.world.after(0, () => {
+        this.#openPiece = undefined;
+      });
+      this.#sendToServer(() => handlers.onData(new Uint8Array(Buffer.concat(piece))));
+    }
+    this.#openPiece.push(bytes);
+  }
+
   #sendToServer(run: () => void): void {
     this.#toServer.push(run);
     this.#parts.process.after(this.#delayMs(), () => this.#deliverToServer());
@@ -301,7 +325,8 @@ class SimStream implements RequestStream {
   }
 
   #delayMs(): number {
-    return this.#parts.deployment.random.nextBelow(40) / 10;
+    const { faults, random } = this.#parts.deployment;
+    return faults.steadyDelayMs ?? random.nextBelow(40) / 10;
   }
 }
 

@@ -28,6 +28,10 @@ export class SimStorage {
   durable = new MemoryEngine();
   /** Batches that are visible and not durable, oldest first. */
   pending: WriteBatch[] = [];
+  /** Puts and deletes so far. */
+  rowsWritten = 0;
+  /** Lookups and scans so far. A lookup of several keys counts once. */
+  readCount = 0;
   readonly #random: SimRandom;
 
   constructor(random: SimRandom) {
@@ -121,6 +125,7 @@ export class SimEngine implements KeyValueEngine {
   }
 
   write(batch: WriteBatch): Promise<void> {
+    this.#storage.rowsWritten += batch.count;
     const before = this.#writes;
     const written = this.#pause(this.#random.nextBelow(3)).then(async () => {
       await before;
@@ -166,6 +171,7 @@ export class SimEngine implements KeyValueEngine {
   }
 
   async #read<T>(ask: () => Promise<T>): Promise<T> {
+    this.#storage.readCount++;
     if (this.#random.oneIn(SLOW_READ_ONE_IN)) await this.#pause(this.#random.between(1, 5));
     return ask();
   }
