@@ -19,7 +19,7 @@ import type { FrameSink } from "./frame-queue.ts";
 import { WINDOW_BYTES } from "./grpc.ts";
 
 export interface SingleStreamEvents {
-  /** Gets the headers, and later the trailers. Messages are read only while it has returned true. */
+  /** Gets the headers, and later the trailers. Messages are read only after it returns true. */
   onHeaders(fields: ReadonlyMap<string, string>): boolean;
   onMessage(bytes: Uint8Array): void;
   /** Called once when the stream or its connection has ended, but not after `destroy`. */
