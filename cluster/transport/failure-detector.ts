@@ -1,3 +1,5 @@
+import { RecoveryWatch } from "./recovery-watch.ts";
+
 /**
  * A peer must echo this node's pings within this multiple of the silence timeout. Echoes get more
  * time than other messages, because they wait in queues on both nodes.
@@ -6,7 +8,8 @@ const ECHO_FACTOR = 2;
 /** The timeout after which a silent peer counts as down is extended by at most this factor. */
 const TIMEOUT_FACTOR_MAX = 8;
 /**
- * The silence timeout is multiplied by at least this factor while the peer is expected to be slow.
+ * The silence timeout is multiplied by at least this factor while either node recovers. The
+ * extension is moderate, since the peer may lead partitions.
  */
 const DELAYED_TIMEOUT_FACTOR = 3;
 /**
@@ -30,17 +33,18 @@ const DOUBT_SHARE = 0.5;
  * timeout, because moving the peer's leaderships would only add load.
  */
 export class FailureDetector {
+  readonly recovery: RecoveryWatch;
   readonly #silenceMs: number;
   #heardAtMs = 0;
   #echoedAtMs = 0;
   #timeoutFactor = 1;
   #falseAlarmAtMs = 0;
   #lenientUntilMs = 0;
-  #delayedUntilMs = 0;
 
   /** @param silenceMs milliseconds without a sign of life after which the peer is silent */
   constructor(silenceMs: number) {
     this.#silenceMs = silenceMs;
+    this.recovery = new RecoveryWatch(silenceMs * DOUBT_SHARE);
   }
 
   /** Resets the detector, as if both directions had just worked. */
@@ -55,14 +59,6 @@ export class FailureDetector {
    */
   beLenient(untilMs: number): void {
     this.#lenientUntilMs = untilMs;
-  }
-
-  /**
-   * Extends the timeout for any silence that begins before `untilMs`, because the peer is expected
-   * to be slow. The extension is moderate, since the peer may lead partitions.
-   */
-  expectDelay(untilMs: number): void {
-    this.#delayedUntilMs = Math.max(this.#delayedUntilMs, untilMs);
   }
 
   /** The time of the last message from the peer, or of the last `restart`. */
@@ -80,8 +76,9 @@ export class FailureDetector {
     this.#echoedAtMs = Math.max(this.#echoedAtMs, sentAtMs);
   }
 
-  /** Discounts a period in which this node itself was not running. */
-  discountPause(pauseMs: number): void {
+  /** Discounts a period, just ended, in which this node itself was not running. */
+  discountPause(pauseMs: number, nowMs: number): void {
+    if (pauseMs > this.#silenceMs) this.recovery.noteThaw(nowMs);
     this.#heardAtMs += pauseMs;
     this.#echoedAtMs += pauseMs;
   }
@@ -95,7 +92,7 @@ export class FailureDetector {
   /** The time after which the peer counts as silent, unless more messages arrive. */
   get deadlineMs(): number {
     const isLenient = this.#heardAtMs < this.#lenientUntilMs;
-    const least = this.#heardAtMs < this.#delayedUntilMs ? DELAYED_TIMEOUT_FACTOR : 1;
+    const least = this.recovery.explainsSilenceAt(this.#heardAtMs) ? DELAYED_TIMEOUT_FACTOR : 1;
     return this.#endAtMs(isLenient ? TIMEOUT_FACTOR_MAX : Math.max(this.#timeoutFactor, least));
   }
 

@@ -26,13 +26,6 @@ const SLOW_MS_MAX = 2_500;
 const PROMPT_SHARE = 0.5;
 /** Nodes that start together on one machine may starve each other of CPU for this long. */
 const CROWDED_START_MS = 10_000;
-/** After a long pause, a node needs up to this long to work off its backlog and connect again. */
-const THAW_MS = 10_000;
-/**
- * A peer counts as catching up on a backlog, so that its pings may be late, if it is busy for at
- * least `busyShare` of the time within `withinMs` of coming back up.
- */
-const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
 /** A stream that the peer has opened to this node. */
 export interface InboundPeerStream {
@@ -91,7 +84,6 @@ export class Peer {
   readonly #gossipThrottle = new GossipThrottle();
   /** When the peer was declared down for silence. Cleared by a restart or another failure. */
   #silencedAtMs: number | undefined;
-  #returnedAtMs = Number.NEGATIVE_INFINITY;
   #generation: number;
   #lastPing: { readonly sentAtUs: number; readonly receivedAtUs: number } | undefined;
   #rttMs = 0;
@@ -301,10 +293,7 @@ export class Peer {
     if (this.#isUnused) return;
     const nowMs = this.#nowMs();
     const { settings } = this.#environment;
-    this.#detector.discountPause(pauseMs);
-    // If this node was paused for longer than the silence timeout, the peer has probably declared
-    // it down, and needs time to reconnect.
-    if (pauseMs > settings.silenceMs) this.#detector.expectDelay(nowMs + THAW_MS);
+    this.#detector.discountPause(pauseMs, nowMs);
     // A large message is arriving and delays pings and echoes, but the peer is healthy.
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     if (bytesRead > this.#bytesRead) this.#detector.restart(nowMs);
@@ -447,7 +436,7 @@ export class Peer {
     const nowMs = this.#nowMs();
     const silencedAtMs = this.#silencedAtMs ?? Number.NEGATIVE_INFINITY;
     if (nowMs - silencedAtMs < SLOW_MS_MAX) this.#detector.noteFalseAlarm(nowMs);
-    else if (this.#silencedAtMs !== undefined) this.#returnedAtMs = nowMs;
+    else if (this.#silencedAtMs !== undefined) this.#detector.recovery.noteReturn(nowMs);
     this.#detector.restart(nowMs);
     this.#change("up", "connected");
   }
@@ -459,7 +448,7 @@ export class Peer {
     this.#silencedAtMs = undefined;
     this.#expectCrowd();
     if (!isKnown) return;
-    this.#returnedAtMs = this.#nowMs();
+    this.#detector.recovery.noteRestart(this.#nowMs());
     this.#closeInbound();
     this.#output.raft.clear();
     if (this.#dialer.isOpen) this.#dialer.restart();
@@ -527,10 +516,9 @@ export class Peer {
     const nowMs = this.#nowMs();
     const nowUs = Math.round(nowMs * 1000);
     this.#lastPing = { sentAtUs, receivedAtUs: nowUs };
-    const isNew = nowMs - this.#returnedAtMs < CATCHING_UP.withinMs;
-    if (isNew && this.#busyShare >= CATCHING_UP.busyShare) {
-      this.#detector.expectDelay(nowMs + SLOW_MS_MAX);
-    }
+    // Ignore an echo from an earlier generation of this node, which used another clock.
+    const echoedAtMs = echoedUs === 0 || echoedUs > nowUs ? undefined : echoedUs / 1000;
+    this.#detector.recovery.notePing(nowMs, { echoedAtMs, busyShare: this.#busyShare });
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);
     if (this.#isUnused && need !== REQUESTED_PING_RATES.rest) this.start();
@@ -542,9 +530,8 @@ export class Peer {
     const { spread } = this.#environment;
     if (silentNode !== 0) spread({ nodeId: silentNode, kind: "silent", isOwn: false });
     if (lostNode !== 0) spread({ nodeId: lostNode, kind: "lost", isOwn: false });
-    // Ignore an echo from an earlier generation of this node, which used another clock.
-    if (echoedUs === 0 || echoedUs > nowUs) return;
-    this.#detector.echo(echoedUs / 1000);
+    if (echoedAtMs === undefined) return;
+    this.#detector.echo(echoedAtMs);
     this.#rttMs = Math.max(nowUs - echoedUs - heldUs, 0) / 1000;
   }
 

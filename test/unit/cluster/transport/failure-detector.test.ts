@@ -48,12 +48,11 @@ describe("a peer", () => {
 
   test("is not blamed for time in which this node did not run", () => {
     pass(10_000, { isHeard: true, echoes: true });
-    nowMs += 30_000;
+    nowMs += SILENCE_MS;
 
-    detector.discountPause(30_000);
+    detector.discountPause(SILENCE_MS, nowMs);
 
-    expect(detector.isSilent(nowMs)).toBe(false);
-    expect(detector.isSilent(nowMs + SILENCE_MS + 1)).toBe(true);
+    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
   });
 
   test("that is not heard for half of the limit is doubted, and again when others doubt it", () => {
@@ -73,15 +72,6 @@ describe("a peer", () => {
     expect(detector.suspectedAtMs).toBe(nowMs + SILENCE_MS / 2);
 
     pass(10_000, { isHeard: true, echoes: true });
-
-    expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
-  });
-
-  test("that is expected to be late gets three times the limit, and only until then", () => {
-    detector.expectDelay(nowMs + 2_000);
-    expect(detector.deadlineMs).toBe(nowMs + 3 * SILENCE_MS);
-
-    pass(2_000, { isHeard: true, echoes: true });
 
     expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
   });
@@ -107,5 +97,66 @@ describe("a peer", () => {
       expect(detector.isSilent(nowMs)).toBe(false);
     }
     expect(detector.deadlineMs).toBe(nowMs + SILENCE_MS);
+  });
+});
+
+describe("the timeout during a recovery", () => {
+  const EXTENDED_MS = 3 * SILENCE_MS;
+
+  /** Lets time pass in which the peer pings. Returns the timeout after the last ping. */
+  function ping(durationMs: number, { everyMs = 300, echoAgeMs = 300, busyShare = 0.3 } = {}) {
+    for (const end = nowMs + durationMs; nowMs < end; ) {
+      nowMs += everyMs;
+      detector.restart(nowMs);
+      detector.recovery.notePing(nowMs, { echoedAtMs: nowMs - echoAgeMs, busyShare });
+    }
+    return detector.deadlineMs - nowMs;
+  }
+
+  function thaw(): void {
+    ping(10_000);
+    nowMs += 30_000;
+    detector.discountPause(30_000, nowMs);
+  }
+
+  test("is extended after this node's own pause, until pings were prompt for three seconds", () => {
+    thaw();
+    expect(detector.isSilent(nowMs + 2 * SILENCE_MS)).toBe(false);
+
+    expect(ping(3_000)).toBe(EXTENDED_MS);
+    expect(ping(300)).toBe(SILENCE_MS);
+  });
+
+  test.each([{ everyMs: 700 }, { echoAgeMs: 700 }])("stays so for ten seconds with %j", (late) => {
+    thaw();
+
+    expect(ping(9_000, late)).toBe(EXTENDED_MS);
+    expect(ping(1_000, late)).toBe(SILENCE_MS);
+  });
+
+  test("needs another three seconds after one late ping", () => {
+    thaw();
+    ping(2_700);
+    ping(700, { everyMs: 700 });
+
+    expect(ping(2_700)).toBe(EXTENDED_MS);
+    expect(ping(300)).toBe(SILENCE_MS);
+  });
+
+  test("is extended for a peer that stays busy after its pause, for a minute", () => {
+    detector.recovery.noteReturn(nowMs);
+
+    expect(ping(59_000, { busyShare: 1 })).toBe(EXTENDED_MS);
+    expect(ping(4_000, { busyShare: 1 })).toBe(SILENCE_MS);
+  });
+
+  test.each([
+    ["noteReturn", SILENCE_MS],
+    ["noteRestart", EXTENDED_MS],
+  ] as const)("of a peer that is calm after %s and busy later is %d ms", (event, timeoutMs) => {
+    detector.recovery[event](nowMs);
+    expect(ping(4_000)).toBe(SILENCE_MS);
+
+    expect(ping(1_000, { busyShare: 1 })).toBe(timeoutMs);
   });
 });
