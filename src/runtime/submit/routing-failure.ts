@@ -51,10 +51,16 @@ export function shuttingDownError(): IngressError {
   return new IngressError("SHUTTING_DOWN", `the server is shutting down. ${ADVICE.invoke}`);
 }
 
+const OVERLOADED = "too many requests, the ingress is overloaded. Retry later.";
+/** All refusals share these, since an overloaded node has no time to capture stack traces. */
+const OVERLOADED_ERRORS = {
+  TOO_MANY_REQUESTS: new IngressError("TOO_MANY_REQUESTS", OVERLOADED, ["retry-after", "1"]),
+  PARTITION_OVERLOADED: new IngressError("PARTITION_OVERLOADED", OVERLOADED, ["retry-after", "1"]),
+};
+
 /** The error for a request that arrives while too much work is in flight. */
 export function overloadedError(
   code: "TOO_MANY_REQUESTS" | "PARTITION_OVERLOADED" = "TOO_MANY_REQUESTS",
 ): IngressError {
-  const text = "too many requests, the ingress is overloaded. Retry later.";
-  return new IngressError(code, text, ["retry-after", "1"]);
+  return OVERLOADED_ERRORS[code];
 }
