@@ -59,7 +59,10 @@ export class RecoveryWatch {
     this.#restartedAtMs = nowMs;
   }
 
-  notePing(nowMs: number, { echoedAtMs = Number.NEGATIVE_INFINITY, busyShare }: PingEvidence): void {
+  notePing(
+    nowMs: number,
+    { echoedAtMs = Number.NEGATIVE_INFINITY, busyShare }: PingEvidence,
+  ): void {
     const isPrompt = nowMs - Math.min(this.#pingedAtMs, echoedAtMs) <= this.#promptMs;
     this.#pingedAtMs = nowMs;
     if (!isPrompt) this.#steadySinceMs = nowMs;

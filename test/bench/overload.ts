@@ -14,8 +14,10 @@ import type { Target } from "./servers.ts";
 const NODES = 3;
 const DEPLOYMENT_PORT_OFFSET = 8;
 const OVERLOAD_FACTOR = 2;
-/** The first round warms the nodes up; the best of all is the peak. */
-const PEAK_CLIENTS = [384, 384, 1_536];
+/** V8 compiles for some 100,000 calls, and a peak that was taken earlier would be too low. */
+const WARM_UP = { clients: 384, calls: 120_000, roundSeconds: 5, roundsMax: 8 };
+/** The better of these rounds is the peak. */
+const PEAK_CLIENTS = [384, 1_536];
 /** Rounds take a sixth of the overload's time, and no longer than this. */
 const PEAK_SECONDS_MAX = 15;
 /** Throughput and memory are read so many times during the overload. */
@@ -27,7 +29,10 @@ const QUIET_MS = 1_000;
 interface Part {
   /** Handlers that ran. */
   readonly perSecond: number;
+  /** CPU time of the nodes for each handler that ran, with that of the refusals. */
   readonly cpuUs: number;
+  /** The same for the load generator, which shares the cores. */
+  readonly generatorCpuUs: number;
   /** Of the largest node, at the end. */
   readonly residentBytes: number;
 }
@@ -68,8 +73,10 @@ async function overload(
   report: (what: string, value: string) => void,
 ): Promise<readonly string[]> {
   const { cluster } = parties;
+  report("warm-up", `${await warmUp(parties)} calls`);
   const peak = await findPeak(parties, Math.min(seconds / 6, PEAK_SECONDS_MAX));
   report("peak", `${peak.perSecond.toFixed(0)} calls/s, CPU ${peak.cpuUs.toFixed(0)} µs/call`);
+  report("peak: generator's CPU per call", `${peak.generatorCpuUs.toFixed(0)} µs`);
   const perSecond = peak.perSecond * OVERLOAD_FACTOR;
   const elections = await countElections(cluster);
   const logStarts = cluster.nodes.map(({ process }) => process.log.length);
@@ -81,6 +88,10 @@ async function overload(
   const shares = list((part) => (part.perSecond / peak.perSecond).toFixed(2));
   report("overload: of the peak, in each fifth", shares);
   report("overload: CPU per call", `${list(({ cpuUs }) => cpuUs.toFixed(0))} µs`);
+  const efficiency = list(({ cpuUs }) => (peak.cpuUs / cpuUs).toFixed(2));
+  report("overload: calls per CPU second, of the peak's", efficiency);
+  const generatorUs = list(({ generatorCpuUs }) => generatorCpuUs.toFixed(0));
+  report("overload: generator's CPU per call", `${generatorUs} µs`);
   report(
     "overload: largest node",
     `${list((part) => (part.residentBytes / 2 ** 20).toFixed(0))} MB`,
@@ -104,6 +115,18 @@ async function overload(
   return errors;
 }
 
+/** Returns the number of calls that it took. */
+async function warmUp(parties: Parties): Promise<number> {
+  const { clients, calls, roundSeconds, roundsMax } = WARM_UP;
+  let count = 0;
+  for (let round = 0; round < roundsMax && count < calls; round++) {
+    const { result, ran } = await load(parties, { clients }, roundSeconds, 1);
+    if (result.errors > 0) throw new Error(`Warm-up: ${result.firstError}`);
+    count += ran;
+  }
+  return count;
+}
+
 async function findPeak(parties: Parties, seconds: number): Promise<Part> {
   const rounds: Part[] = [];
   for (const clients of PEAK_CLIENTS) {
@@ -125,7 +148,8 @@ async function load(
   const ports = cluster.nodes.map(({ addresses }) => portOf(addresses.ingress));
   const read = async () => {
     const { count } = await deployment.readArrivals();
-    return { count, atMs: performance.now(), cpuMs: totalCpuMs(pids) };
+    const generatorCpuMs = totalCpuMs([generator.pid]);
+    return { count, atMs: performance.now(), cpuMs: totalCpuMs(pids), generatorCpuMs };
   };
   await deployment.resetArrivals();
   const durationMs = seconds * 1_000;
@@ -141,6 +165,7 @@ async function load(
     parts.push({
       perSecond: (count * 1_000) / (now.atMs - before.atMs),
       cpuUs: ((now.cpuMs - before.cpuMs) * 1_000) / count,
+      generatorCpuUs: ((now.generatorCpuMs - before.generatorCpuMs) * 1_000) / count,
       residentBytes: Math.max(...pids.map(residentBytes)),
     });
     before = now;

@@ -9,13 +9,31 @@ import { encodeHead, LightHttp2Client, type OnStatus } from "./light-http2-clien
 const OPEN_LOOP = { http1Connections: 1_000, http2Connections: 200, streams: 200 };
 const CLOSED_HTTP2_CONNECTIONS = 4;
 const HEALTH = Buffer.from("GET /restate/health HTTP/1.1\r\nhost: bench\r\n\r\n");
-const TICK_MS = 2;
+/** An open loop sends the requests that are due this often. Each wake-up takes CPU from the nodes. */
+const TICK_MS = 10;
 const DRAIN_TIMEOUT_MS = 60_000;
 /** Latencies are counted by the millisecond, up to this one. */
 const LATENCY_MS_MAX = 120_000;
 
 /** Carries one request at a time: a connection of HTTP/1.1, or a stream of HTTP/2. */
 type Carrier = (isSend: boolean, onStatus: OnStatus) => void;
+
+/**
+ * The free carriers of one ingress and protocol. Like the pool of a proxy, it fills one connection
+ * of HTTP/2 before it uses the next, so that the requests of one tick share a write.
+ */
+class CarrierPool {
+  /** One stack for each connection of HTTP/2, or one for all connections of HTTP/1.1. */
+  readonly stacks: readonly Carrier[][];
+
+  constructor(stacks: readonly Carrier[][]) {
+    this.stacks = stacks;
+  }
+
+  findFree(): Carrier[] | undefined {
+    return this.stacks.find((stack) => stack.length > 0);
+  }
+}
 
 class Latencies {
   count = 0;
@@ -43,8 +61,7 @@ class Latencies {
 export class MixedLoad {
   readonly #job: MixedJob;
   readonly #connections: { close(): void }[] = [];
-  /** The carriers that are free, for each ingress and protocol. */
-  readonly #pools: Carrier[][] = [];
+  readonly #pools: CarrierPool[] = [];
   readonly #accepted = new Latencies();
   readonly #refused = new Latencies();
   #refusedWithoutAdvice = 0;
@@ -66,7 +83,8 @@ export class MixedLoad {
     const { pace, durationMs } = this.#job;
     if ("perSecond" in pace) await this.#offer(pace.perSecond);
     else {
-      for (const pool of this.#pools) pool.forEach((carrier, i) => void this.#loop(carrier, i));
+      for (const { stacks } of this.#pools)
+        stacks.flat().forEach((carrier, i) => void this.#loop(carrier, i));
       await sleep(durationMs);
     }
     this.#isOver = true;
@@ -102,7 +120,7 @@ export class MixedLoad {
       await new Promise((resolve) => connection.send(HEALTH, resolve));
     }
     const heads = [encodeHead(path), encodeHead(`${path}/send`)] as const;
-    const http2: Carrier[] = [];
+    const http2: Carrier[][] = [];
     const count = each === undefined ? OPEN_LOOP.http2Connections : CLOSED_HTTP2_CONNECTIONS;
     for (let opened = 0; opened < count; opened++) {
       const connection = await LightHttp2Client.open(port, onFailure);
@@ -110,9 +128,9 @@ export class MixedLoad {
       const carrier: Carrier = (isSend, onStatus) =>
         connection.send(heads[isSend ? 1 : 0], onStatus);
       const streams = each === undefined ? OPEN_LOOP.streams : Math.ceil(each / count);
-      http2.push(...new Array<Carrier>(streams).fill(carrier));
+      http2.push(new Array<Carrier>(streams).fill(carrier));
     }
-    this.#pools.push(http1, http2);
+    this.#pools.push(new CarrierPool([http1]), new CarrierPool(http2));
   }
 
   /** Makes calls and sends in turns, each when the one before is answered. */
@@ -131,11 +149,11 @@ export class MixedLoad {
       for (; offered < (passedMs * perSecond) / 1_000; offered++) {
         const at = offered % pools.length;
         // Without a free connection of HTTP/1.1, the request takes a stream to the same ingress.
-        const pool = pools[pools[at]?.length === 0 ? at | 1 : at] as Carrier[];
+        const free = pools[at]?.findFree() ?? pools[at | 1]?.findFree();
         const isSend = Math.floor(offered / pools.length) % 2 === 0;
-        const carrier = pool.pop();
+        const carrier = free?.pop();
         if (carrier === undefined) this.#unsent++;
-        else this.#send(carrier, isSend, () => pool.push(carrier));
+        else this.#send(carrier, isSend, () => free?.push(carrier));
       }
       await sleep(TICK_MS);
     }
