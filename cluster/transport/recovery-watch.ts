@@ -8,7 +8,7 @@ const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000, holdMs: 2_500 };
 /** A link has recovered from a pause once all its pings were prompt for this long. */
 const STEADY_MS = 3_000;
 
-/** The contents of a peer's ping that show how the link is doing. Times are by this node's clock. */
+/** The parts of a peer's ping that show how the link is doing. Times are by this node's clock. */
 export interface PingEvidence {
   /** When this node sent the ping that the peer echoes. Undefined if the peer echoes none. */
   readonly echoedAtMs: number | undefined;

@@ -9,7 +9,7 @@ import { encodeHead, LightHttp2Client, type OnStatus } from "./light-http2-clien
 const OPEN_LOOP = { http1Connections: 1_000, http2Connections: 200, streams: 200 };
 const CLOSED_HTTP2_CONNECTIONS = 4;
 const HEALTH = Buffer.from("GET /restate/health HTTP/1.1\r\nhost: bench\r\n\r\n");
-/** An open loop sends the requests that are due this often. Each wake-up takes CPU from the nodes. */
+/** An open loop sends its due requests this often. Each wake-up takes CPU from the nodes. */
 const TICK_MS = 10;
 const DRAIN_TIMEOUT_MS = 60_000;
 /** Latencies are counted by the millisecond, up to this one. */

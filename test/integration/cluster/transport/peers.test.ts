@@ -235,6 +235,22 @@ describe("peers", () => {
     expect(await patienceOf(first, second, 60_000)).toBeGreaterThan(LONG_PATIENCE_MS);
   });
 
+  test("get the usual time from a node that did not run, once pings are prompt again", async () => {
+    const settings = { ...QUICK, pingMs: 2 };
+    const first = await start({ nodeId: 1 }, { settings });
+    const second = await start({ nodeId: 2 }, { settings });
+    await meet(first, second);
+
+    const thawedAtMs = clock.monotonicMs() + 60_000;
+    const countPings = ({ transport }: TestNode) => transport.peers()[0]?.raftBatchesSent ?? 0;
+    for (time.heldAtMs = thawedAtMs; time.heldAtMs < thawedAtMs + 3_500; time.heldAtMs += 25) {
+      const before = countPings(second);
+      while (countPings(second) < before + 2) await new Promise((go) => setTimeout(go, 2));
+    }
+
+    expect(await patienceOf(first, second)).toBeLessThan(LONG_PATIENCE_MS);
+  });
+
   test.each([
     { generation: 2, busyShare: 1, isLong: true },
     { generation: 2, busyShare: 0.5, isLong: false },
