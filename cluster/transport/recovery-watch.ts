@@ -21,8 +21,8 @@ export interface PingEvidence {
  *
  * A recovering node works off its backlog in long turns of its event loop, and may have to connect
  * again. Long turns of either node delay the pings or their echoes, so a run of prompt pings proves
- * that the recovery from a pause is over. A restarted peer gives no such proof, since it loads and
- * compiles code whenever new work first reaches it.
+ * that the recovery from a pause is over, unless the peer is fully busy. A restarted peer gives no
+ * such proof, since it loads and compiles code whenever new work first reaches it.
  */
 export class RecoveryWatch {
   readonly #promptMs: number;
@@ -66,11 +66,12 @@ export class RecoveryWatch {
     const isPrompt = nowMs - Math.min(this.#pingedAtMs, echoedAtMs) <= this.#promptMs;
     this.#pingedAtMs = nowMs;
     if (!isPrompt) this.#steadySinceMs = nowMs;
-    const isSteady = nowMs - this.#steadySinceMs >= STEADY_MS;
-    if (isSteady) this.#thawsUntilMs = 0;
     if (busyShare >= CATCHING_UP.busyShare) {
       const backMs = nowMs - Math.max(this.#returnedAtMs, this.#restartedAtMs);
       if (backMs < CATCHING_UP.withinMs) this.#busyUntilMs = nowMs + CATCHING_UP.holdMs;
-    } else if (isSteady) this.#returnedAtMs = Number.NEGATIVE_INFINITY;
+    } else if (nowMs - this.#steadySinceMs >= STEADY_MS) {
+      this.#thawsUntilMs = 0;
+      this.#returnedAtMs = Number.NEGATIVE_INFINITY;
+    }
   }
 }

@@ -127,7 +127,8 @@ describe("the timeout during a recovery", () => {
     expect(ping(300)).toBe(SILENCE_MS);
   });
 
-  test.each([{ everyMs: 700 }, { echoAgeMs: 700 }])("stays so for ten seconds with %j", (late) => {
+  const SLOW = [{ everyMs: 700 }, { echoAgeMs: 700 }, { busyShare: 1 }];
+  test.each(SLOW)("stays so for ten seconds with %j", (late) => {
     thaw();
 
     expect(ping(9_000, late)).toBe(EXTENDED_MS);
