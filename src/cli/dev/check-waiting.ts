@@ -7,6 +7,7 @@ import {
 } from "#core/api-types/replay-check";
 import { authorizationOf } from "#libraries/endpoint/admin-request";
 import { findRegisteredServices } from "#libraries/endpoint/registration";
+import type { PartitionScanner } from "#runtime/partition/index";
 
 interface Check {
   /** URL of the admin API. */
@@ -26,6 +27,28 @@ interface Check {
 const SAMPLE = 200;
 /** Timeout for the check, which delays the retries of failing calls. */
 const CHECK_TIMEOUT_MS = 10_000;
+/** The most invocations that the node reads to find an unfinished one. */
+const SCANNED_MAX = 5_000;
+
+/**
+ * Returns false if the node certainly has no unfinished call. `stet dev` then need not replay or
+ * retry any, which saves the start of the query process.
+ */
+export async function mayHaveUnfinishedCalls(
+  scanner: Pick<PartitionScanner, "invocations">,
+): Promise<boolean> {
+  let count = 0;
+  try {
+    for await (const rows of scanner.invocations({})) {
+      count += rows.length;
+      if (count > SCANNED_MAX || rows.some(({ status }) => status !== "completed")) return true;
+    }
+    return false;
+  } catch {
+    // A partition has no leader yet, or the node is stopping.
+    return true;
+  }
+}
 
 /**
  * Replays a sample of unfinished calls against the service's new code, and warns of those that

@@ -4,8 +4,9 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { styleText } from "node:util";
-import type { PartitionHost } from "#runtime/partition/index";
+import { createPartitionScanner, type PartitionHost } from "#runtime/partition/index";
 import { CallLog } from "./call-log.ts";
+import { mayHaveUnfinishedCalls } from "./check-waiting.ts";
 import { describeLogLine } from "./describe-log-line.ts";
 import { DevRules } from "./dev-rules.ts";
 import { exampleCurlCommand } from "./example-call.ts";
@@ -51,7 +52,7 @@ export interface DevNodeHooks {
 
 export interface DevNode {
   readonly addresses: { readonly ingress: string; readonly admin: string; readonly node: string };
-  readonly partitions: Pick<PartitionHost, "changes" | "progress">;
+  readonly partitions: PartitionHost;
 }
 
 const USUAL_PORT = 9_080;
@@ -308,6 +309,7 @@ class DevSession {
         warn,
         applyRules: () => rules.apply(),
         whenRulesApplied: () => rules.whenApplied(),
+        mayHaveUnfinishedCalls: () => mayHaveUnfinishedCalls(createPartitionScanner(partitions)),
         onThere: () => {
           if (port === this.#port) this.#isRestarting = false;
         },

@@ -36,6 +36,8 @@ export interface ServiceRegistrarOptions {
   readonly applyRules: () => Promise<unknown>;
   /** Resolves once the rules file is in force, so that no call starts before that. */
   readonly whenRulesApplied: () => Promise<unknown>;
+  /** Resolves to false if the node has no call to check or retry. */
+  readonly mayHaveUnfinishedCalls: () => Promise<boolean>;
   /** Called once, with the services of the first registration. */
   readonly onFirst: (services: readonly RegisteredServiceInfo[]) => void;
 }
@@ -149,7 +151,8 @@ export class ServiceRegistrar {
       const { usesHttp1, handlers } = (await this.#choose()) ?? {};
       if (handlers?.areAvailable !== true || handlers.served === undefined) return;
       const served = JSON.stringify([usesHttp1, ...handlers.served]);
-      if (served !== this.#registered || this.#isMissed) {
+      const isChanged = served !== this.#registered || this.#isMissed;
+      if (isChanged && (await this.#options.mayHaveUnfinishedCalls())) {
         await replayUnfinishedCalls({ ...this.#access, usesHttp1: usesHttp1 === true });
       }
       if (served !== this.#registered) {
@@ -196,6 +199,7 @@ export class ServiceRegistrar {
 
   /** Retries failing calls immediately, since they may succeed with the new code. */
   async #retryCalls(): Promise<void> {
+    if (!(await this.#options.mayHaveUnfinishedCalls())) return;
     const { admin, signal, token } = this.#access;
     const headers = { "content-type": "application/json", ...authorizationOf(token) };
     const body = JSON.stringify({ verb: "resume", show: "failing" });

@@ -30,6 +30,7 @@ test("a service is no stranger while a slow node delays its registration", async
     print: nothing,
     warn: nothing,
     onThere: nothing,
+    mayHaveUnfinishedCalls: async () => true,
     onFirst: nothing,
     applyRules: nothing,
     whenRulesApplied: nothing,
