@@ -1,6 +1,7 @@
 /**
  * A watchdog that kills the query process when it uses too much memory or stalls. It has its own
- * thread, so it works even while DuckDB and the main thread are busy.
+ * thread, so it works even while DuckDB and the main thread are busy. That thread costs a quarter
+ * of the process's start, so a process that only answers short list queries never starts it.
  */
 import { writeSync } from "node:fs";
 import process from "node:process";
@@ -51,12 +52,12 @@ for (let beats, looks, sinceMs; ; ) {
 
 export class Watchdog {
   readonly #shared = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT));
+  readonly #nodeId = process.ppid;
   #beatTimer: NodeJS.Timeout | undefined;
+  #thread: Worker | undefined;
 
   constructor({ processBytesMax, container }: QueryMemoryBudget) {
     this.#setLimit(processBytesMax);
-    const workerData = { shared: this.#shared, nodeId: process.ppid };
-    new Worker(THREAD, { eval: true, workerData, name: "watchdog" }).unref();
     if (container === undefined) return;
     // The process may take only what the nodes leave, also while it builds the index. Otherwise the
     // kernel would kill it, and Kubernetes would kill the nodes with it.
@@ -66,6 +67,17 @@ export class Watchdog {
       if (process.memoryUsage.rss() > leftBytes) this.endForMemory();
       this.#setLimit(Math.min(processBytesMax, leftBytes));
     }, CONTAINER_CHECK_MS).unref();
+  }
+
+  /**
+   * Starts the thread, unless it runs. Call this before a user's statement, which may never yield.
+   * Other requests start it once they have run for `BEAT_MS`.
+   */
+  start(): void {
+    if (this.#thread !== undefined) return;
+    const workerData = { shared: this.#shared, nodeId: this.#nodeId };
+    this.#thread = new Worker(THREAD, { eval: true, workerData, name: "watchdog" });
+    this.#thread.unref();
   }
 
   #setLimit(bytes: number): void {
@@ -116,7 +128,10 @@ export class Watchdog {
     const beat = () => Atomics.add(this.#shared, BEATS, 1);
     beat();
     if (Atomics.add(this.#shared, WATCHED, change) + change > 0) {
-      this.#beatTimer ??= setInterval(beat, BEAT_MS);
+      this.#beatTimer ??= setInterval(() => {
+        this.start();
+        beat();
+      }, BEAT_MS);
       Atomics.notify(this.#shared, WATCHED);
     } else {
       clearInterval(this.#beatTimer);

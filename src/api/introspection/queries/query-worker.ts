@@ -172,6 +172,7 @@ async function run({ queryId, statement, format, view }: ToQueryProcess & { kind
   const options = { settings, databases, sqlIndex, watchdog, send, view };
   const session = new QuerySession(queryId, options);
   sessions.set(queryId, session);
+  watchdog.start();
   await watchdog.during(() => session.run(statement, format));
   sessions.delete(queryId);
 }
