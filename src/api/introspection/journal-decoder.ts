@@ -15,7 +15,7 @@ import { JsonWriter } from "./results/json-writer.ts";
  * needs them.
  */
 class Journal {
-  readonly idBytes: Uint8Array;
+  readonly #idBytes: Uint8Array;
   readonly scope: string | undefined;
   readonly callTargets: CallTargets;
   readonly writer: JsonWriter;
@@ -23,14 +23,20 @@ class Journal {
   #partitionKey: bigint | undefined;
 
   constructor({ id, scope }: StoredJournalRun, callTargets: CallTargets, writer: JsonWriter) {
-    this.idBytes = id;
+    this.#idBytes = id;
     this.scope = scope;
     this.callTargets = callTargets;
     this.writer = writer;
   }
 
+  hasId(id: Uint8Array): boolean {
+    const own = this.#idBytes;
+    for (let at = 0; at < own.length; at++) if (own[at] !== id[at]) return false;
+    return true;
+  }
+
   get id() {
-    this.#id ??= invocationIdFromBytes(this.idBytes);
+    this.#id ??= invocationIdFromBytes(this.#idBytes);
     return this.#id;
   }
 
@@ -135,7 +141,7 @@ export class JournalDecoder {
   #add(run: StoredJournalRun): void {
     const { indexMin, indexMax, types } = this.#wanted;
     const known = this.#journal;
-    const isSame = run.first > 0 && known?.idBytes.every((byte, at) => byte === run.id[at]);
+    const isSame = run.first > 0 && known?.hasId(run.id);
     const journal = known && isSame ? known : new Journal(run, this.#callTargets, this.writer);
     this.#journal = journal;
     const entries = decodeJournalRun(run);
