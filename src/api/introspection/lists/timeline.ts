@@ -77,12 +77,17 @@ export async function countEndedPerMinute(
   source: InvocationRowSource,
   { first, length }: TimeBuckets,
 ): Promise<Row[]> {
-  const fresh = first + length - FRESH_MINUTES;
-  const all = await source.recall(`minutes from ${first}`, countEnded(source, first * MINUTE_MS));
-  const earlier = all.filter(({ step }) => Number(step) >= first && Number(step) < fresh);
-  const lately = all.filter(({ step }) => Number(step) >= fresh);
-  const isBusy = lately.reduce((sum, { count }) => sum + Number(count), 0) > BUSY_RUNS;
-  return [...earlier, ...(await readFresh(source, fresh * MINUTE_MS, isBusy))];
+  const freshMs = (first + length - FRESH_MINUTES) * MINUTE_MS;
+  const earlier = await source.recall(
+    `minutes from ${first}`,
+    countEnded(source, first * MINUTE_MS, freshMs),
+  );
+  const [lately] = await source.recall(
+    "ended lately",
+    `SELECT count(*) AS count FROM ${source.table} WHERE completed_at >= ${timestampSql(freshMs)}`,
+  );
+  const isBusy = Number(lately?.["count"]) > BUSY_RUNS;
+  return [...earlier, ...(await readFresh(source, freshMs, isBusy))];
 }
 
 /**
@@ -134,23 +139,20 @@ export async function readEndedHistograms(
     HALF_HOURS,
     HALF_HOUR_MS,
   );
-  const recalled = await source.recall(
-    "half hours",
+  // The last two half-hour buckets come from the per-minute counts, which are more up to date.
+  const fresh = day.first + day.length - 2;
+  const earlier = await source.recall(
+    `half hours from ${day.first}`,
     `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
     FROM ${source.table} WHERE completed_at >= ${timestampSql(day.first * HALF_HOUR_MS)}
-      AND ${HAS_OWN_RESULT_SQL}
+      AND completed_at < ${timestampSql(fresh * HALF_HOUR_MS)} AND ${HAS_OWN_RESULT_SQL}
     GROUP BY ALL`,
   );
-  // Compute the last two half-hour buckets from the per-minute counts, which are more up to date.
-  const fresh = day.first + day.length - 2;
   const halves = minutes.map((row) => ({
     ...row,
     step: Math.floor((Number(row["step"]) * MINUTE_MS) / HALF_HOUR_MS),
   }));
-  const rows = [
-    ...recalled.filter(({ step }) => Number(step) >= day.first && Number(step) < fresh),
-    ...halves.filter(({ step }) => step >= fresh),
-  ];
+  const rows = [...earlier, ...halves.filter(({ step }) => step >= fresh)];
   return { last_hour: endedOf(minutes, hour), last_day: endedOf(rows, day) };
 }
 

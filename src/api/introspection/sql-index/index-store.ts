@@ -15,7 +15,7 @@ import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
 import type { IndexChangeBatch, PendingRow } from "./pending-changes.ts";
-import { RowAppender } from "./row-appender.ts";
+import { compileCellSetter, RowAppender } from "./row-appender.ts";
 import { mapRowErrors } from "./shown-errors.ts";
 import { insertInCreationOrder, type SortMemoryBudget } from "./sorted-insert.ts";
 import { IndexVersionMarkers, TIME_SLICE_MS } from "./state-marks.ts";
@@ -42,6 +42,7 @@ const OWN_COLUMNS = [
   { name: "partition_key", form: "uint64", sqlType: "UBIGINT", words: [] },
 ] as const;
 const COMPUTED_COLUMNS = SQL_INDEX_COLUMNS.filter(({ name }) => name !== "partition_key");
+const setComputedCells = compileCellSetter(COMPUTED_COLUMNS, OWN_COLUMNS.length);
 const COLUMNS = [...OWN_COLUMNS, ...COMPUTED_COLUMNS];
 /**
  * The column definitions for CREATE TABLE. `id` is uncompressed: ids are random, so compression
@@ -476,8 +477,7 @@ function addRow(
   appender.set(2, awaits);
   appender.set(3, key);
   appender.set(4, partitionKeyIn(id));
-  let column = OWN_COLUMNS.length;
-  for (const { value } of COMPUTED_COLUMNS) appender.set(column++, value(row, tableContext));
+  setComputedCells(appender, row, tableContext);
   appender.endRow();
   return { key, input, result, keepsInput, createdAtMs, completedAtMs, state };
 }

@@ -1,7 +1,7 @@
 import { encryptedKindOf, toSearchableText } from "#core/model/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";
-import { tryLowerCaseAscii } from "./plain-text.ts";
+import { AsciiLowerCaser } from "./plain-text.ts";
 import { RowAppender } from "./row-appender.ts";
 import {
   BLOOM_FILTER_COLUMNS,
@@ -81,6 +81,8 @@ export function foldCase(text: string): string {
 export class PayloadTable {
   readonly #connection: EngineConnection;
   readonly #block = new OpenPayloadBlock();
+  readonly #inputs = new AsciiLowerCaser();
+  readonly #results = new AsciiLowerCaser();
   #lastBatch = 0;
   #hasDropped = false;
   position: PayloadTablePosition = { edition: Symbol(), batch: 0 };
@@ -128,8 +130,8 @@ export class PayloadTable {
     let unflushed = 0;
     return {
       add: (key, inputBytes, resultBytes) => {
-        const input = textOf(inputBytes);
-        const result = textOf(resultBytes);
+        const input = textOf(inputBytes, this.#inputs);
+        const result = textOf(resultBytes, this.#results);
         const length = input.length + result.length;
         if (length === 0) return;
         rows.set(0, key);
@@ -199,7 +201,7 @@ export class PayloadTable {
 }
 
 /** Returns the text to search in. For plain ASCII, which most payloads are, it makes no string. */
-function textOf(payload: Uint8Array | undefined): string | Uint8Array {
+function textOf(payload: Uint8Array | undefined, ascii: AsciiLowerCaser): string | Uint8Array {
   if (payload === undefined || encryptedKindOf(payload) !== undefined) return "";
-  return tryLowerCaseAscii(payload) ?? foldCase(toSearchableText(payload));
+  return ascii.convert(payload) ?? foldCase(toSearchableText(payload));
 }

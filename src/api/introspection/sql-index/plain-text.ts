@@ -1,46 +1,41 @@
-const SLAB_BYTES = 64 * 1024;
-const ONES = 0x01010101;
-const HIGH_BITS = 0x80808080 | 0;
-const SPACE = 0x20;
-const BACKSLASH = 0x5c;
-const UPPER_A = 0x41;
-const UPPER_Z = 0x5a;
+import { JOINED_LENGTH_MAX } from "./text-buffer.ts";
 
-/** Shared memory for the results of `tryLowerCaseAscii`. Each result starts at a word boundary. */
-const slab = { bytes: new Uint8Array(0), words: new Int32Array(0), usedWords: 0 };
+/** Converts ASCII texts to lower case, without making strings of them. */
+export class AsciiLowerCaser {
+  readonly #scratch = new Int32Array((JOINED_LENGTH_MAX >> 2) + 1);
+  readonly #scratchBytes = new Uint8Array(this.#scratch.buffer);
+
+  /**
+   * Returns a copy of a text in lower case, or undefined if it has bytes beyond ASCII, control
+   * characters or a backslash. The next call overwrites a result that is short enough for
+   * `TextBuffer` to copy it at once.
+   */
+  convert(text: Uint8Array): Uint8Array | undefined {
+    const wordCount = (text.length >> 2) + 1;
+    const isShort = text.length <= JOINED_LENGTH_MAX;
+    const words = isShort ? this.#scratch : new Int32Array(wordCount);
+    const bytes = isShort ? this.#scratchBytes : new Uint8Array(words.buffer);
+    // Spaces fill the last word.
+    words[wordCount - 1] = 0x20202020;
+    bytes.set(text);
+    return lowerWords(words, wordCount) ? bytes.subarray(0, text.length) : undefined;
+  }
+}
 
 /**
- * Returns a copy of an ASCII text in lower case, or undefined if it has other bytes, control
- * characters or a backslash. It works on four bytes at a time.
+ * Converts four characters at a time, and returns false at an unusual one. Adding `0x80 - code` to
+ * an ASCII byte sets its high bit if the byte is at least `code`. The numbers are literals, since
+ * the bundler turns module constants into slower variables.
  */
-export function tryLowerCaseAscii(text: Uint8Array): Uint8Array | undefined {
-  const wordCount = (text.length >> 2) + 1;
-  if (slab.usedWords + wordCount > slab.words.length) {
-    slab.bytes = new Uint8Array(Math.max(SLAB_BYTES, 4 * wordCount));
-    slab.words = new Int32Array(slab.bytes.buffer);
-    slab.usedWords = 0;
-  }
-  const { bytes, words, usedWords: start } = slab;
-  const end = start + wordCount;
-  words[end - 1] = SPACE * ONES;
-  bytes.set(text, 4 * start);
-  for (let at = start; at < end; at++) {
+function lowerWords(words: Int32Array, count: number): boolean {
+  for (let at = 0; at < count; at++) {
     const word = words[at] as number;
-    const unusual = word | ~atLeast(word, SPACE) | within(word, BACKSLASH, BACKSLASH);
-    if ((unusual & HIGH_BITS) !== 0) return undefined;
-    // Set the bit 0x20 in upper-case letters. `within` marks them with the bit 0x80, so shift that
-    // right by two.
-    words[at] = word | (within(word, UPPER_A, UPPER_Z) >>> 2);
+    const isControl = ~(word + 0x60606060);
+    const isBackslash = (word + 0x24242424) & ~(word + 0x23232323);
+    if (((word | isControl | isBackslash) & 0x80808080) !== 0) return false;
+    const isUpper = (word + 0x3f3f3f3f) & ~(word + 0x25252525) & 0x80808080;
+    // A lower-case letter has the bit 0x20.
+    words[at] = word | (isUpper >>> 2);
   }
-  slab.usedWords = end;
-  return bytes.subarray(4 * start, 4 * start + text.length);
-}
-
-/** Sets the high bit for each of four ASCII codes that is at least `code`. */
-function atLeast(word: number, code: number): number {
-  return (word + Math.imul(0x80 - code, ONES)) & HIGH_BITS;
-}
-
-function within(word: number, first: number, last: number): number {
-  return atLeast(word, first) & ~atLeast(word, last + 1);
+  return true;
 }

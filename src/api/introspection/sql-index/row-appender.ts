@@ -1,7 +1,7 @@
 import type { DuckDBAppender } from "@duckdb/node-api";
 import { DuckDBDataChunk } from "@duckdb/node-api";
 import duckdb from "@duckdb/node-bindings";
-import type { Cell } from "../table.ts";
+import type { Cell, TableContext } from "../table.ts";
 import { type BufferedColumn, CHUNK_ROWS, ColumnBuffer } from "./column-buffer.ts";
 
 /**
@@ -98,4 +98,21 @@ export class RowAppender {
     duckdb.data_chunk_reset(chunk);
     this.#rowCount = 0;
   }
+}
+
+/**
+ * Compiles a function that sets the cells of a row, from column `first` on. It has a statement for
+ * each column, so V8 can inline the columns' functions, which it cannot do in a loop over them.
+ */
+export function compileCellSetter<Row>(
+  columns: readonly { readonly value: (row: Row, context: TableContext) => Cell }[],
+  first: number,
+): (appender: RowAppender, row: Row, context: TableContext) => void {
+  const names = columns.map((_column, at) => `value${at}`);
+  const statements = names.map(
+    (name, at) =>
+      `if ((cell = ${name}(row, context)) !== undefined) appender.set(${first + at}, cell);`,
+  );
+  const source = `return (appender, row, context) => { let cell; ${statements.join("\n")} };`;
+  return new Function(...names, source)(...columns.map(({ value }) => value));
 }

@@ -141,10 +141,12 @@ function setBitsOfString(words: Int32Array, text: string): void {
   }
 }
 
+/** Spells out `nextHash`, `bitOf` and `setBit`, which V8 does not always inline. */
 function setBitsOfAscii(words: Int32Array, text: Uint8Array): void {
   for (let at = 0, hash = 0, end = text.length; at < end; at++) {
-    hash = nextHash(hash, text[at] as number);
-    setBit(words, bitOf(hash));
+    hash = (hash << 7) ^ Math.imul(text[at] as number, 0x2c1b3c6d);
+    const bit = Math.imul(hash, 0x61c88647) >>> 12;
+    words[bit >>> 5] = (words[bit >>> 5] as number) | (1 << (bit & 31));
   }
 }
 

@@ -12,7 +12,7 @@ const INLINE_BYTES_MAX = 12;
  * Values up to this length are copied into the shared buffer. A longer value gets its own call into
  * DuckDB, which costs less than the copy.
  */
-const JOINED_LENGTH_MAX = 1_024;
+export const JOINED_LENGTH_MAX = 1_024;
 /** Up to this length, a loop copies a text faster than native code does. */
 const LOOPED_LENGTH_MAX = 64;
 const UTF8_BYTES_PER_UNIT = 3;

@@ -36,6 +36,7 @@ const ID_END = 3 + ID_BYTES;
 /** Header: kind, partition, id, `beforeMs`, lengths of status and attempt, `awaits`. */
 const HEAD_BYTES = 1 + 2 + ID_BYTES + 8 + 4 + 4 + 1;
 const INITIAL_BYTES = 64 * 1024;
+const PREDICTED_BYTES_MAX = 1024 * 1024;
 const EMPTY = new Uint8Array(0);
 
 /** Collects changes, and hands them over in buffers that can be sent without a copy. */
@@ -43,6 +44,8 @@ export class RowChangeWriter {
   #bytes = EMPTY;
   #view = new DataView(EMPTY.buffer);
   #length = 0;
+  /** The size of the next buffer. Under steady load, each batch then needs one allocation. */
+  #nextBytes = INITIAL_BYTES;
 
   /** Number of buffered bytes that `take` would return. */
   get length(): number {
@@ -67,6 +70,7 @@ export class RowChangeWriter {
   /** Returns the changes added since the last call. The caller owns the memory. */
   take(): Uint8Array<ArrayBuffer> {
     const bytes = this.#bytes.subarray(0, this.#length);
+    this.#nextBytes = Math.min(this.#length, PREDICTED_BYTES_MAX) + INITIAL_BYTES;
     this.#bytes = EMPTY;
     this.#length = 0;
     return bytes;
@@ -76,7 +80,7 @@ export class RowChangeWriter {
     const start = this.#length;
     this.#length += count;
     if (this.#length > this.#bytes.length) {
-      const grown = new Uint8Array(Math.max(INITIAL_BYTES, this.#length, this.#bytes.length * 2));
+      const grown = new Uint8Array(Math.max(this.#nextBytes, this.#length, this.#bytes.length * 2));
       grown.set(this.#bytes.subarray(0, start));
       this.#bytes = grown;
       this.#view = new DataView(grown.buffer);

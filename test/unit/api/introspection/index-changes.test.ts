@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { foldCase } from "#api/introspection/sql-index/payload-table";
 import { PendingChanges } from "#api/introspection/sql-index/pending-changes";
-import { tryLowerCaseAscii } from "#api/introspection/sql-index/plain-text";
+import { AsciiLowerCaser } from "#api/introspection/sql-index/plain-text";
 import { encode, string } from "#base/wire-codec";
 import { toSearchableText } from "#core/model/index";
 import {
@@ -17,12 +17,42 @@ test("every byte at every place is lowered as a search expects, or left to the s
     Buffer.from("Za@[A").fill(n % 256, n >> 8, (n >> 8) + 1),
   );
   const isPlain = (byte: number) => byte >= 0x20 && byte < 0x80 && byte !== 0x5c;
+  const ascii = new AsciiLowerCaser();
+  const lower = (text: Uint8Array) => {
+    const bytes = ascii.convert(text);
+    return bytes && Buffer.from(bytes).toString();
+  };
 
-  expect(
-    texts.map(tryLowerCaseAscii).map((bytes) => bytes && Buffer.from(bytes).toString()),
-  ).toEqual(
+  expect(texts.map(lower)).toEqual(
     texts.map((text) => (text.every(isPlain) ? foldCase(toSearchableText(text)) : undefined)),
   );
+});
+
+test("short payloads share one buffer, and a long one, which is copied later, has its own", () => {
+  const ascii = new AsciiLowerCaser();
+  const long = ascii.convert(Buffer.alloc(1_025, "A"));
+
+  const short = Array.from({ length: 200 }, () => ascii.convert(Buffer.alloc(1_024, "B")));
+
+  expect(new Set(short.map((bytes) => bytes?.buffer)).size).toBe(1);
+  expect(long).toEqual(new Uint8Array(Buffer.alloc(1_025, "a")));
+});
+
+test("under steady load, a batch of changes is written into one buffer, without growing it", () => {
+  const writer = new RowChangeWriter();
+  const [id, status, attempt] = [new Uint8Array(24), new Uint8Array(700), new Uint8Array(0)];
+  const writeBatch = () => {
+    while (writer.length < 256 * 1024) {
+      writer.add({ kind: "new", partitionId: 0, id, beforeMs: 0, awaits: 0, status, attempt });
+    }
+    return writer.take();
+  };
+  writeBatch();
+
+  const batch = writeBatch();
+
+  // A buffer that has grown has twice the size of the one before.
+  expect(batch.buffer.byteLength).toBeLessThan(1.5 * batch.length);
 });
 
 test("names that share a slot of the cache stay apart", () => {

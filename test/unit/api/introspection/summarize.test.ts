@@ -18,3 +18,18 @@ test.each<[readonly Row[], boolean, string]>([
 
   expect(summary.sentence).toBe(sentence);
 });
+
+test("the histograms read the latest invocations once", async () => {
+  const statements: string[] = [];
+  const read = async (...parameters: unknown[]) => {
+    statements.push(String(parameters.at(-1)));
+    return [];
+  };
+
+  await summarizeInvocations({ table: "runs", isWhole: true, read, readAfter: read, recall: read });
+
+  const histograms = statements.filter((sql) =>
+    /epoch_us\(completed_at\) \/\/.* AS step/.test(sql),
+  );
+  expect(histograms.filter((sql) => !sql.includes("completed_at <"))).toHaveLength(1);
+});
