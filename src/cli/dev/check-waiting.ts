@@ -27,6 +27,8 @@ interface Check {
 const SAMPLE = 200;
 /** Timeout for the check, which delays the retries of failing calls. */
 const CHECK_TIMEOUT_MS = 10_000;
+/** Timeout for the start of the query process, which those retries need too. */
+const START_TIMEOUT_MS = 60_000;
 /** The most invocations that the node reads to find an unfinished one. */
 const SCANNED_MAX = 5_000;
 
@@ -56,16 +58,26 @@ export async function mayHaveUnfinishedCalls(
  */
 export async function replayUnfinishedCalls(check: Check): Promise<void> {
   const { admin, uri, usesHttp1, signal, print, warn } = check;
+  const post = (path: string, body: object, timeoutMs: number) =>
+    fetch(`${admin}/${path}`, {
+      method: "POST",
+      headers: {
+        "content-type": "application/json",
+        accept: "application/json",
+        ...authorizationOf(check.token),
+      },
+      body: JSON.stringify(body),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
+    });
   try {
     // Skip the check for a new project, which has no calls and should not wait for the SQL engine
     // to load.
     if ((await findRegisteredServices(check)).length === 0) return;
-    const response = await fetch(`${admin}/stet/replay`, {
-      method: "POST",
-      headers: { "content-type": "application/json", ...authorizationOf(check.token) },
-      body: JSON.stringify({ uri, use_http_11: usesHttp1, unfinished: true, sample: SAMPLE }),
-      signal: AbortSignal.any([signal, AbortSignal.timeout(CHECK_TIMEOUT_MS)]),
-    });
+    // Start the query process first, so that a slow start does not use up the check's time.
+    const query = "SELECT count(*) FROM sys_invocation";
+    await (await post("query", { query }, START_TIMEOUT_MS)).arrayBuffer();
+    const request = { uri, use_http_11: usesHttp1, unfinished: true, sample: SAMPLE };
+    const response = await post("stet/replay", request, CHECK_TIMEOUT_MS);
     if (!response.ok) return;
     const report = (await response.json()) as ReplayReport;
     if (report.failures > 0) for (const line of describe(report)) warn(line);
