@@ -6,7 +6,13 @@ import { errorMessage } from "#base/error-message";
 import { utf8Length } from "#base/utf8";
 import type { IngressUrl } from "./ingress-url.ts";
 
-const BATCH_BYTES_MAX = 64 * 1024;
+/** Half of what a node, or nginx, takes in one request by default. */
+const BATCH_BYTES_MAX = 512 * 1024;
+/**
+ * The usual time between two requests. A request costs far more than a message, and text that grows
+ * ten times a second looks continuous.
+ */
+const BATCH_INTERVAL_MS = 100;
 const QUEUED_BYTES_MAX = 16 * 1024 * 1024;
 /** The request timeout. It exceeds the 30 s that a node waits for a leader before it refuses. */
 const REQUEST_MS_MAX = 35_000;
@@ -47,6 +53,8 @@ export class DraftWriter {
   #path = "";
   #sequence = 0;
   #sending: Promise<void> | undefined;
+  #flushCount = 0;
+  #endPause: (() => void) | undefined;
 
   constructor(ingress: IngressUrl, signal: AbortSignal) {
     this.#ingress = ingress;
@@ -79,29 +87,53 @@ export class DraftWriter {
     this.#queue.push({ json, bytes });
     this.#queuedBytes += bytes;
     this.count++;
+    if (this.#isUrgent) this.#endPause?.();
     this.#sending ??= this.#sendAll();
   };
 
   readonly flush = async (): Promise<void> => {
+    this.#flushCount++;
+    this.#endPause?.();
     while (this.#sending !== undefined) await this.#sending;
+    this.#flushCount--;
     this.signal.throwIfAborted();
   };
 
   end(): void {
     this.#ending.abort(new Error("This run of the step has ended, and its draft takes no more"));
+    this.#endPause?.();
+  }
+
+  /** True if somebody waits for the queue, or if it holds more than one batch. */
+  get #isUrgent(): boolean {
+    return this.#flushCount > 0 || this.#queuedBytes > this.#batchBytesMax;
   }
 
   /**
-   * Sends the queue with one request in flight at a time. Each request batches the messages queued
-   * meanwhile.
+   * Sends the queue with one request in flight at a time. The first request leaves at once. Each
+   * further one begins an interval after the last, with the messages queued meanwhile.
    */
   async #sendAll(): Promise<void> {
     try {
-      while (this.#queue.length > 0) await this.#sendBatch();
+      // A model's first token often comes right behind a message that announces it.
+      await this.#pause(0);
+      while (this.#queue.length > 0) {
+        await Promise.all([this.#sendBatch(), this.#pause(BATCH_INTERVAL_MS)]);
+      }
     } catch (error) {
       this.#ending.abort(error);
     }
     this.#sending = undefined;
+  }
+
+  /** Waits for the delay, or until the queue becomes urgent. */
+  async #pause(delayMs: number): Promise<void> {
+    if (this.#isUrgent) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = systemScheduler.after(delayMs, resolve);
+    this.#endPause = resolve;
+    await promise;
+    timer.cancel();
   }
 
   async #sendBatch(): Promise<void> {

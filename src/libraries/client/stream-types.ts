@@ -59,14 +59,14 @@ export interface StreamOptions {
 /** The draft to which one run of a step writes its messages. */
 export interface Draft<Message> {
   /**
-   * Queues a message. Readers receive the messages shortly afterwards, in order.
+   * Queues a message. It is sent within 100 ms, in order, together with its neighbours.
    *
    * @throws Error if this run has ended, or if 16 MiB are already queued
    */
   readonly append: (message: Message) => void;
   /**
-   * Resolves when Stet has all queued messages. Await it only if you produce faster than Stet
-   * accepts.
+   * Sends the queued messages at once, and resolves when Stet has them. Await it only if you
+   * produce faster than Stet accepts, since a request for each token is costly.
    */
   readonly flush: () => Promise<void>;
   /**

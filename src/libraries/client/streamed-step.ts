@@ -46,7 +46,8 @@ export function* streamedStep<Message, T>(
     throw error;
   }
   const { signal, abort } = stepSignal(context);
-  const write = () => step.run<Written<T>>(name, () => writeDraft(step, begin, signal), JSON_SERDE);
+  const writeOnce = () => writeDraft(step, { begin, keep }, signal);
+  const write = () => step.run<Written<T>>(name, writeOnce, JSON_SERDE);
   let written: Written<T>;
   try {
     written = yield* write();
@@ -86,7 +87,7 @@ function isCancelled(error: unknown): boolean {
 
 async function writeDraft<Message, T>(
   { context, url, action }: StreamedStep<Message, T>,
-  begin: string,
+  { begin, keep }: { readonly begin: string; readonly keep: boolean | undefined },
   signal: AbortSignal,
 ): Promise<Written<T>> {
   // Only a run needs the address: `stet replay` sends none.
@@ -101,6 +102,8 @@ async function writeDraft<Message, T>(
     return { result, draft, messages: writer.count };
   } catch (error) {
     const cause: unknown = writer.signal.aborted ? writer.signal.reason : error;
+    // A draft that outlives its failure needs the messages that still wait for their batch.
+    if (keep === true) await writer.flush().catch(() => undefined);
     // Record a final refusal as the result. A retry would repeat costly work, and be refused again.
     if (!(cause instanceof FinalRefusal)) throw cause;
     return { refusal: cause.message, hasBegun: draft !== undefined };

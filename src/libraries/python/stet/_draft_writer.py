@@ -1,6 +1,7 @@
 """Sends the messages of one run of a step to its draft: in order, in batches, and exactly once."""
 
 import asyncio
+import contextlib
 import json
 from collections import deque
 from collections.abc import Awaitable, Callable, Mapping
@@ -14,7 +15,11 @@ from ._json import encode
 T = TypeVar("T")
 Message_contra = TypeVar("Message_contra", contravariant=True)
 
-_BATCH_BYTES_MAX = 64 * 1024
+#: Half of what a node, or nginx, takes in one request by default.
+_BATCH_BYTES_MAX = 512 * 1024
+#: The usual time between two requests. A request costs far more than a message, and text that
+#: grows ten times a second looks continuous.
+_BATCH_INTERVAL_SECONDS = 0.1
 _QUEUED_BYTES_MAX = 16 * 1024 * 1024
 #: The request timeout. It exceeds the 30 s that a node waits for a leader before it refuses.
 _REQUEST_SECONDS_MAX = 35
@@ -33,10 +38,10 @@ class Draft(Protocol[Message_contra]):
     """The draft to which one run of a step writes its messages."""
 
     def append(self, message: Message_contra, /) -> None:
-        """Queues a message. Raises if this run has ended, or if 16 MiB are already queued."""
+        """Sends a message within 100 ms. Raises if this run has ended, or if 16 MiB are queued."""
 
     async def flush(self) -> None:
-        """Returns when Stet has all messages. Await it if you produce faster than Stet accepts."""
+        """Sends all messages at once, and waits. Use it if you are faster than Stet accepts."""
 
 
 class FinalRefusalError(Exception):
@@ -63,6 +68,8 @@ class DraftWriter:
         self._path = ""
         self._sequence = 0
         self._sending: asyncio.Task[None] | None = None
+        self._flush_count = 0
+        self._became_urgent = asyncio.Event()
 
     async def begin(self, path: str) -> str:
         """Begins a draft and returns its id.
@@ -93,11 +100,18 @@ class DraftWriter:
         self._queue.append(data)
         self._queued_bytes += len(data) + 1
         self.count += 1
+        if self._is_urgent():
+            self._became_urgent.set()
         self._sending = self._sending or self._loop.create_task(self._send_all())
 
     async def flush(self) -> None:
-        while self._sending is not None and not self._sending.done():
-            await asyncio.wait([self._sending])
+        self._flush_count += 1
+        self._became_urgent.set()
+        try:
+            while self._sending is not None and not self._sending.done():
+                await asyncio.wait([self._sending])
+        finally:
+            self._flush_count -= 1
         self._ending.raise_if_aborted()
 
     async def end(self) -> None:
@@ -108,13 +122,32 @@ class DraftWriter:
         await self._connection.close()
 
     async def _send_all(self) -> None:
-        """Has one request in flight at a time, which batches the messages queued meanwhile."""
+        """Sends the queue with one request in flight at a time.
+
+        The first request leaves at once. Each further one begins an interval after the last, with
+        the messages queued meanwhile.
+        """
         try:
             while self._queue:
+                next_at = self._loop.time() + _BATCH_INTERVAL_SECONDS
                 await self._send_batch()
+                await self._pause(next_at)
         except Exception as error:
             self._ending.abort(error)
         self._sending = None
+
+    def _is_urgent(self) -> bool:
+        """Whether somebody waits for the queue, or it holds more than one batch."""
+        return self._flush_count > 0 or self._queued_bytes > self._batch_bytes_max
+
+    async def _pause(self, until: float) -> None:
+        """Waits until a time of the event loop, or until the queue becomes urgent."""
+        if self._is_urgent():
+            return
+        self._became_urgent.clear()
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout_at(until):
+                await self._became_urgent.wait()
 
     async def _send_batch(self) -> None:
         batch: list[bytes] = []

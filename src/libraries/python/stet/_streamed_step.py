@@ -1,5 +1,6 @@
 """A step that writes a draft to a stream: its journal entries, and each of its runs."""
 
+import contextlib
 import functools
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -27,12 +28,14 @@ def streamed_step(
     run: RunStep,
 ) -> Operation[Any]:
     """Opens the stream's writer, runs the step, and commits its draft or abandons it."""
+    keep = bool(draft_options.get("keep"))
 
     def ask(handler: str, **parameter: object) -> Operation[Any]:
         return call(context, STREAMS, handler, parameter, stream)
 
     def write() -> Operation[Any]:
-        return run(action.name, functools.partial(_write_draft, context, begin, action, to_json))
+        write_once = functools.partial(_write_draft, context, begin, action, to_json, keep)
+        return run(action.name, write_once)
 
     try:
         begin = (yield from ask("open", **draft_options))["begin"]
@@ -62,7 +65,11 @@ def streamed_step(
 
 
 async def _write_draft(
-    context: restate.Context, begin: str, action: Action, to_json: Callable[[object], object]
+    context: restate.Context,
+    begin: str,
+    action: Action,
+    to_json: Callable[[object], object],
+    keep: bool,
 ) -> dict[str, object]:
     # Only a run needs the address: `stet replay` sends none.
     writer = DraftWriter(find_ingress_url(context.request().attempt_headers), to_json)
@@ -73,6 +80,12 @@ async def _write_draft(
     except FinalRefusalError as refusal:
         # The refusal becomes the result. A retry would repeat costly work, and be refused again.
         return {"refusal": str(refusal), "hasBegun": draft is not None}
+    except Exception:
+        # A draft that outlives its failure needs the messages that still wait for their batch.
+        if keep:
+            with contextlib.suppress(Exception):
+                await writer.flush()
+        raise
     finally:
         await writer.end()
     return {"result": result, "draft": draft, "messages": writer.count}

@@ -78,6 +78,31 @@ def test_batches_share_one_connection_also_through_a_proxy_that_sends_chunks() -
     assert received == [(1, 0, ["a", "b"]), (1, 1, ["c"])]
 
 
+def test_messages_wait_for_their_batch_except_the_first_and_at_a_flush(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("stet._draft_writer._BATCH_INTERVAL_SECONDS", 3_600)
+
+    async def tokens(draft: DraftWriter) -> None:
+        for token in "abcde":
+            draft.append(token)
+            await asyncio.sleep(0.01)
+        await draft.flush()
+        draft.append("f")
+
+    received = write([BEGUN, *[ACCEPTED] * 3], tokens)
+
+    assert [each.messages for each in received] == [["a"], ["b", "c", "d", "e"], ["f"]]
+
+
+def test_a_megabyte_takes_two_requests() -> None:
+    async def large(draft: DraftWriter) -> None:
+        for _ in range(100):
+            draft.append("x" * 10_000)
+
+    assert len(write([BEGUN, ACCEPTED, ACCEPTED], large)) == 2
+
+
 def test_a_draft_takes_no_proxy_loads_no_certificates_and_logs_no_token(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

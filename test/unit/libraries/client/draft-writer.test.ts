@@ -1,0 +1,73 @@
+// Method: time is virtual, and `fetch` is a node that accepts every request after a round trip.
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { DraftWriter } from "#libraries/client/draft-writer";
+
+const ROUND_TRIP_MS = 4;
+
+let requests: { readonly atMs: number; readonly messages: unknown[] }[];
+let writer: DraftWriter;
+
+beforeEach(async () => {
+  vi.useFakeTimers({ now: 0 });
+  requests = [];
+  vi.stubGlobal("fetch", async (url: string, { body }: { body: string }) => {
+    if (url.endsWith("/draft")) {
+      requests.push({ atMs: Date.now(), messages: JSON.parse(body) });
+      await new Promise((resolve) => setTimeout(resolve, ROUND_TRIP_MS));
+    }
+    return { status: 200, text: async () => '{"id":"1","path":"/draft"}' };
+  });
+  const ingress = { url: "http://node.invalid", remedy: "" };
+  writer = new DraftWriter(ingress, new AbortController().signal);
+  await writer.begin("/begin");
+});
+
+afterEach(() => {
+  vi.useRealTimers();
+  vi.unstubAllGlobals();
+});
+
+/** Appends the current time at an interval, and returns how long each message has waited. */
+async function produce(count: number, intervalMs: number): Promise<number[]> {
+  for (let i = 0; i < count; i++) {
+    writer.append(Date.now());
+    await vi.advanceTimersByTimeAsync(intervalMs);
+  }
+  await Promise.all([writer.flush(), vi.advanceTimersByTimeAsync(2 * ROUND_TRIP_MS)]);
+  return requests.flatMap(({ atMs, messages }) => messages.map((each) => atMs - Number(each)));
+}
+
+test("50 tokens a second take 10 requests a second, and the first does not wait", async () => {
+  const waitsMs = await produce(500, 20);
+
+  expect(requests).toHaveLength(101);
+  expect(waitsMs).toHaveLength(500);
+  expect(waitsMs[0]).toBe(0);
+  expect(Math.max(...waitsMs)).toBeLessThanOrEqual(100);
+});
+
+test("the messages of a slow producer do not wait", async () => {
+  expect(await produce(3, 110)).toEqual([0, 0, 0]);
+});
+
+test("the first token leaves with the message that announces it, and a flush at once", async () => {
+  writer.append("start");
+  writer.append("a");
+  await vi.advanceTimersByTimeAsync(20);
+  writer.append("b");
+  await Promise.all([writer.flush(), vi.advanceTimersByTimeAsync(ROUND_TRIP_MS)]);
+
+  expect(requests).toEqual([
+    { atMs: 0, messages: ["start", "a"] },
+    { atMs: 20, messages: ["b"] },
+  ]);
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+test("a megabyte takes two round trips, without a pause between them", async () => {
+  for (let i = 0; i < 100; i++) writer.append("x".repeat(10_000));
+
+  await vi.advanceTimersByTimeAsync(1_000);
+
+  expect(requests.map(({ atMs }) => atMs)).toEqual([0, ROUND_TRIP_MS]);
+});
