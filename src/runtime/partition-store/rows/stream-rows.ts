@@ -110,7 +110,7 @@ export class StreamRows implements StreamTables {
 
   /**
    * Calls `watcher` once, when a record changes the stream. The record is then still being applied
-   * and may be rolled back, so the watcher must only resolve a promise.
+   * and may be rolled back, so the watcher must not read the store.
    * @returns a function that ends the watch
    */
   watch(id: InvocationId, watcher: () => void): () => void {

@@ -146,36 +146,49 @@ export async function readStream(
 ): Promise<StoredStreamPage | StreamRefusal> {
   const untilMs = world.clock.monotonicMs() + request.waitMs;
   for (let current = request; ; ) {
-    // Watch before reading, since the read may wait for the disk and miss an append.
-    const { promise: changed, resolve } = Promise.withResolvers<void>();
-    const unwatch = request.waitMs > 0 ? store.streams.watch(request.id, resolve) : undefined;
-    try {
-      const read = readNow(store, current, world.clock);
-      const answer = read instanceof Promise ? await read : read;
-      store.reader.requireOpen();
-      const leftMs = untilMs - world.clock.monotonicMs();
-      if (answer.kind !== "page" || answer.chunks.length > 0 || answer.isAtEnd) return answer;
-      if (leftMs <= 0) return answer;
-      current = { ...request, offset: answer.from, born: answer.born };
-      await waitFor({ changed, end: resolve, leftMs }, world);
-    } finally {
-      unwatch?.();
+    let answer = readNow(store, current, world.clock);
+    let hasChanged = false;
+    if (answer instanceof Promise) {
+      // A read that waits for the disk may miss an append.
+      const unwatch = store.streams.watch(request.id, () => {
+        hasChanged = true;
+      });
+      try {
+        answer = await answer;
+      } finally {
+        unwatch();
+      }
     }
+    store.reader.requireOpen();
+    if (answer.kind !== "page" || answer.chunks.length > 0 || answer.isAtEnd) return answer;
+    const leftMs = untilMs - world.clock.monotonicMs();
+    if (leftMs <= 0) return answer;
+    if (current.offset === undefined || current.born === undefined) {
+      current = { ...request, offset: answer.from, born: answer.born };
+    }
+    if (!hasChanged) await untilChanged(store, { id: request.id, leftMs }, world);
+    if (world.signal?.aborted === true) throw requestAbortedError();
   }
 }
 
-async function waitFor(
-  { changed, end, leftMs }: { changed: Promise<void>; end: () => void; leftMs: number },
+/** Resolves when a record changes the stream, the time is over, or the signal aborts. */
+function untilChanged(
+  store: PartitionStore,
+  { id, leftMs }: { readonly id: InvocationId; readonly leftMs: number },
   { scheduler, signal }: StreamReadContext,
 ): Promise<void> {
-  if (signal?.aborted !== true) {
+  if (signal?.aborted === true) return Promise.resolve();
+  return new Promise((resolve) => {
+    const end = (): void => {
+      unwatch();
+      timer.cancel();
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const unwatch = store.streams.watch(id, end);
     const timer = scheduler.after(leftMs, end);
     signal?.addEventListener("abort", end);
-    await changed;
-    timer.cancel();
-    signal?.removeEventListener("abort", end);
-  }
-  if (signal?.aborted === true) throw requestAbortedError();
+  });
 }
 
 function readNow(store: PartitionStore, request: StreamReadRequest, clock: Clock) {

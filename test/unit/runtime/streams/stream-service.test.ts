@@ -1,5 +1,5 @@
 // Method: the service of a node sends its batches to a real partition.
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { ServerError } from "#core/errors/index";
 import type { StreamBatch, StreamWrite } from "#core/model/index";
 import { TestPartition } from "#fixtures/partition";
@@ -98,6 +98,24 @@ test("a node refuses more bytes than may wait, and takes them again afterwards",
 
   expect(outcomes).toEqual([...Array(4).fill("done"), "TOO_MANY_REQUESTS"]);
   expect(await writeAll(service, [large])).toEqual(["done"]);
+});
+
+test("a reader that waits for an append sets one watch, and leaves no timer", async () => {
+  const { store } = streams.partition;
+  const [watch, cancel] = [vi.spyOn(store.streams, "watch"), vi.fn()];
+  const host = { partitionOf: () => 0, processor: () => ({ store }) };
+  const service = serviceOf({
+    host: host as unknown as StreamServiceOptions["host"],
+    scheduler: { after: () => ({ cancel }) },
+  });
+  const { born } = (await streams.head()) ?? {};
+  const read = { address: CHAT, from: "now", view: "all", bytesMax: 1, waitMs: 1, born } as const;
+
+  const page = service.read(read);
+  await streams.write(appendOf([1]));
+
+  expect(await page).toMatchObject({ chunks: [{ count: 1 }] });
+  expect([watch.mock.calls.length, cancel.mock.calls.length]).toEqual([1, 1]);
 });
 
 test("before the upgrade is finished, neither the node nor a leader takes anything", async () => {
