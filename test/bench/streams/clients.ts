@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { performance } from "node:perf_hooks";
+import { setTimeout as sleep } from "node:timers/promises";
 
 const CONNECTIONS_MAX = 500;
 
@@ -19,9 +20,14 @@ export class Writer {
   }
 
   send(method: string, name: string, body: string, closes = false): void {
+    this.request(`${method} /stet.streams/${name}`, body, closes);
+  }
+
+  /** @param line the method and the path */
+  request(line: string, body: string, closes = false): void {
     const fields = `host: bench\r\ncontent-type: application/json\r\nstream-closed: ${closes}`;
     const head = `${fields}\r\ncontent-length: ${body.length}`;
-    const request = `${method} /stet.streams/${name} HTTP/1.1\r\n${head}\r\n\r\n${body}`;
+    const request = `${line} HTTP/1.1\r\n${head}\r\n\r\n${body}`;
     this.#openCount++;
     const hasRoom = this.#sockets.length < CONNECTIONS_MAX;
     const socket = this.#free.pop() ?? (hasRoom ? this.#connect() : undefined);
@@ -51,6 +57,15 @@ export class Writer {
       else socket.write(request, "latin1");
       if (--this.#openCount === 0) this.#onIdle?.();
     });
+  }
+}
+
+/** Calls `send` at a fixed rate, however long the answers take. */
+export async function atRate(perSecond: number, count: number, send: (index: number) => void) {
+  const startMs = performance.now();
+  for (let sent = 0; sent < count; await sleep(1)) {
+    const due = Math.min(count, ((performance.now() - startMs) * perSecond) / 1_000);
+    for (; sent < due; sent++) send(sent);
   }
 }
 
