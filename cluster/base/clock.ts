@@ -4,6 +4,11 @@ export interface Clock {
   nowMs(): number;
   /** Milliseconds of a clock that never goes backwards, from an arbitrary origin. */
   monotonicMs(): number;
+  /**
+   * Milliseconds that the event loop has waited for events, from an arbitrary origin. A simulated
+   * clock lacks this, since only waiting advances it.
+   */
+  idleMs?(): number;
 }
 
 /** Handle of a scheduled callback. */

@@ -6,6 +6,7 @@ import type { Random } from "#base/random";
 export const systemClock: Clock = {
   nowMs: () => Date.now(),
   monotonicMs: () => performance.now(),
+  idleMs: () => performance.nodeTiming.idleTime,
 };
 
 /**

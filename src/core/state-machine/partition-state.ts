@@ -195,6 +195,15 @@ export interface ObjectTables {
    * neither state nor promises.
    */
   hasRows(instance: string): boolean;
+  /** True if the object has no rows, or only those that `listStateKeys` has listed. */
+  areRowsKnown(instance: string): boolean;
+  /**
+   * Lists the keys of a small state in the object's own row, so that clearing it needs no scan. The
+   * store then keeps the list up to date, until it grows too long or the object gets a promise.
+   *
+   * @param wereRowsKnown the result of `areRowsKnown` before the current change, which saves a read
+   */
+  listStateKeys(instance: string, wereRowsKnown: boolean): void;
   /**
    * Returns an object's expiry timestamps. Only objects that can expire have them, and only while
    * they have state.

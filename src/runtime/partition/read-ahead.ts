@@ -5,6 +5,7 @@
 
 import { type AttemptEvent, isExclusive, serviceInstanceKeyOf } from "#core/model/index";
 import { stateKeyOfIndexField } from "#core/model/services/object-settings";
+import { hasWaitsFeature } from "#core/state-machine/flow-control/wait-rule";
 import type { Command, CommandOf, PartitionState } from "#core/state-machine/index";
 import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -30,7 +31,7 @@ export async function prefetchRowsForCommands(
  * Preloads the rows of the virtual objects that a maintenance step (`tend-objects`) will scan or
  * expire.
  *
- * @param together number of objects that are read concurrently; each takes up to two scans
+ * @param together number of objects whose state is read concurrently; each takes up to two scans
  */
 export async function preloadObjectRows(
   step: CatalogueStep,
@@ -39,27 +40,31 @@ export async function preloadObjectRows(
 ): Promise<void> {
   if (step.kind === "follow-rules") return;
   const { objects, catalogue } = store;
-  const { epoch = 0, fields = [] } = catalogue.services().get(step.service) ?? {};
+  const { epoch = 0, fields = [], pass } = catalogue.services().get(step.service) ?? {};
   const instances = step.kind === "pass" ? step.instances : step.due.map((each) => each.instance);
-  await objects.preload(instances);
+  await Promise.all([
+    objects.preload(instances),
+    epoch !== 0 && catalogue.preloadValues(epoch, instances),
+  ]);
+  const unknown = await store.readStored(() =>
+    instances.filter((instance) => !objects.areRowsKnown(instance)),
+  );
+  const listsKeys = pass?.enqueues === true && hasWaitsFeature(store);
+  if (step.kind === "expire" || listsKeys) await objects.preloadPromises(unknown);
   const read = (instance: string): void => {
     if (step.kind === "expire" && step.callee === undefined) objects.expectClear(instance);
     if (step.kind !== "pass") return;
+    if (listsKeys && !objects.areRowsKnown(instance)) objects.findKeysToList(instance, false);
     for (const { source } of fields) {
       const name = stateKeyOfIndexField(source);
       if (name !== undefined) objects.stateValue(instance, name);
     }
     objects.hasState(instance);
   };
-  for (let first = 0; first < instances.length; first += together) {
-    await Promise.all(
-      instances
-        .slice(first, first + together)
-        .flatMap((instance) => [
-          store.readStored(() => read(instance)),
-          epoch !== 0 && store.readStored(() => catalogue.values(epoch, instance)),
-        ]),
-    );
+  const wanted = step.kind === "pass" ? instances : unknown;
+  for (let first = 0; first < wanted.length; first += together) {
+    const some = wanted.slice(first, first + together);
+    await Promise.all(some.map((instance) => store.readStored(() => read(instance))));
   }
 }
 

@@ -28,6 +28,8 @@ const { values: options } = parseArgs({
     "write-rounds": { type: "string", default: "3" },
     "port-base": { type: "string", default: "24600" },
     "expire-all": { type: "boolean", default: false },
+    "old-objects": { type: "boolean", default: false },
+    "only-expiry": { type: "boolean", default: false },
     help: { type: "boolean", default: false },
   },
 });
@@ -37,6 +39,8 @@ if (options.help) {
   --rounds N        rounds with expiry (5)
   --write-rounds N  rounds that measure a write (3)
   --expire-all      only let all objects expire; fail if the node's memory keeps growing
+  --only-expiry     leave out the writes and the lists
+  --old-objects     objects of data format 5, which take a scan each to expire
   --port-base N     the first of three ports (24600)`);
   process.exit(0);
 }
@@ -186,13 +190,17 @@ function memory(): string {
 try {
   await server.register(deploymentPort);
   const expiresAll = options["expire-all"];
-  if (!expiresAll) await measureWrites();
+  const measuresAll = !expiresAll && !options["only-expiry"];
+  if (measuresAll) await measureWrites();
   await configure({ expires_after: "100d", index: COUNT_KEY });
   await server.stop();
   console.log(`Writing ${COUNT} objects into the store, ${TENANT_OBJECTS} for each tenant`);
   const engine = await openRocksDbEngine(join(directory, "data", "bench", "db"));
-  await storeObjects(engine, COUNT, Date.now() - IDLE_MS);
-  if (!expiresAll) await measureLists(engine, Math.floor(COUNT / TENANT_OBJECTS));
+  await storeObjects(engine, COUNT, {
+    writtenAtMs: Date.now() - IDLE_MS,
+    listsKeys: !options["old-objects"],
+  });
+  if (measuresAll) await measureLists(engine, Math.floor(COUNT / TENANT_OBJECTS));
   await engine.close();
   server = await Server.start({ ...place, keepsData: true });
   if (expiresAll) await expireAll();

@@ -32,6 +32,7 @@ import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
 export const PARTITION_IDS = Array.from({ length: 12 }, (_, id) => id);
 export const TENANT_OBJECTS = 1_000;
 const BATCH_ROWS = 20_000;
+const IDLE = { owner: undefined, grouped: undefined, hasRows: true, hasInbox: false };
 const EMPTY = new Uint8Array(0);
 const service = SERVICES.counter;
 
@@ -47,8 +48,14 @@ export function openStores(engine: KeyValueEngine): Promise<PartitionStore[]> {
   );
 }
 
+interface ObjectOptions {
+  readonly writtenAtMs: number;
+  /** False for objects of data format 5, whose rows do not list the state keys. */
+  readonly listsKeys: boolean;
+}
+
 /** The service must have its expiry and index already. Tenant `t0` has the first objects. */
-export async function storeObjects(engine: KeyValueEngine, count: number, writtenAtMs: number) {
+export async function storeObjects(engine: KeyValueEngine, count: number, options: ObjectOptions) {
   let batch = new WriteBatch();
   const writers = (await openStores(engine)).map(({ partitionId, catalogue }) => {
     const row = catalogue.services().get(service);
@@ -58,8 +65,8 @@ export async function storeObjects(engine: KeyValueEngine, count: number, writte
       prefixOfLayout(CATALOGUED_SERVICE_LAYOUT, partitionId),
       service,
     );
-    batch.put(key, CATALOGUED_SERVICE_LAYOUT.encode({ ...row, sinceMs: writtenAtMs }));
-    return writerOf(partitionId, row, writtenAtMs);
+    batch.put(key, CATALOGUED_SERVICE_LAYOUT.encode({ ...row, sinceMs: options.writtenAtMs }));
+    return writerOf(partitionId, row, options);
   });
   let written = Promise.resolve();
   for (let index = 0; index < count; index++) {
@@ -76,7 +83,12 @@ export async function storeObjects(engine: KeyValueEngine, count: number, writte
   await engine.flush();
 }
 
-function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sinceMs: number) {
+function writerOf(
+  partitionId: number,
+  { epoch, fields }: CataloguedService,
+  options: ObjectOptions,
+) {
+  const { writtenAtMs: sinceMs, listsKeys } = options;
   const instances = instanceFormat(partitionId, createCacheBudgets(), new KnownScopes(partitionId));
   const prefix = (table: number) => tablePrefix(partitionId, table);
   const queue = concat(prefix(TABLES.objectQueue), textKey(`${service}/`));
@@ -85,7 +97,7 @@ function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sin
     // The objects of one tenant were not written one after the other.
     const atMs = sinceMs + ((index * 7_919) % 1_000_003);
     const times = { writtenAtMs: atMs, queuedAtMs: atMs };
-    const facts = { owner: undefined, grouped: undefined, hasRows: true, hasInbox: false, times };
+    const facts = { ...IDLE, stateKeys: listsKeys ? [COUNT_KEY] : [], times };
     const value = encodeJson(index % 100);
     batch.put(instances.key(instance), instances.encode(facts, instance));
     batch.put(concat(instancePrefix(prefix(TABLES.state), instance), textKey(COUNT_KEY)), value);

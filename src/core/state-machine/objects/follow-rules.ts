@@ -2,6 +2,7 @@
  * Updates the index and the expiry queue of objects after a change of the rules, and scans the
  * objects that already exist.
  */
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, CatalogueStep, ObjectCatalogueRule } from "./catalogue.ts";
@@ -104,6 +105,7 @@ export function applyCatalogueScan(
     const object = { name, service, instance, times: objects.times(instance) };
     if (service.epoch !== 0) indexObject(turn, object, { hasState: true, isStale });
     if (!enqueues) continue;
+    if (hasWaitsFeature(turn.state)) objects.listStateKeys(instance, false);
     const { writtenAtMs = 0, queuedAtMs } = object.times ?? {};
     if (queuedAtMs !== undefined) catalogue.dequeue(name, { timeMs: queuedAtMs, instance });
     enqueueForExpiry(turn, object, {

@@ -1,5 +1,6 @@
 /** Updates an object's index entries and write time in the same record that changes its state. */
 import { indexFieldReader, stateKeyOfIndexField } from "#core/model/services/object-settings";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, IndexedValues, ObjectExpiryTimes } from "./catalogue.ts";
 
@@ -13,6 +14,8 @@ export interface CataloguedObject {
    * with the object's last state value.
    */
   readonly times: ObjectExpiryTimes | undefined;
+  /** The result of `areRowsKnown` before the change of state. */
+  readonly wereRowsKnown?: boolean;
 }
 
 /**
@@ -29,7 +32,8 @@ export function beforeStateChange(
   if (service === undefined) return undefined;
   if (service.epoch !== 0 && !objects.hasRows(instance))
     catalogue.markFresh(service.epoch, instance);
-  return { name, service, instance, times: objects.times(instance) };
+  const wereRowsKnown = objects.areRowsKnown(instance);
+  return { name, service, instance, times: objects.times(instance), wereRowsKnown };
 }
 
 /**
@@ -49,6 +53,10 @@ export function afterStateChange(turn: Turn, object: CataloguedObject, changed?:
     if (times !== undefined) catalogue.dequeue(name, { timeMs: times.queuedAtMs, instance });
     objects.setTimes(instance, undefined);
     return;
+  }
+  // The keys of other objects would take a scan, which a call should not wait for.
+  if (object.wereRowsKnown === true && hasWaitsFeature(turn.state)) {
+    objects.listStateKeys(instance, true);
   }
   // A leader whose clock is behind must not make the object look older.
   const writtenAtMs = Math.max(turn.nowMs, times?.writtenAtMs ?? 0);

@@ -109,8 +109,19 @@ export class ObjectCatalogueRows implements CatalogueTables {
   }
 
   putValues(epoch: number, instance: string, values: IndexedValues | undefined): void {
-    if (values === undefined) this.#values.delete(`${epoch}/${instance}`);
-    else this.#values.put(`${epoch}/${instance}`, values);
+    const name = `${epoch}/${instance}`;
+    if (values !== undefined) {
+      this.#values.put(name, values);
+      return;
+    }
+    this.#values.delete(name);
+    // Otherwise the rows of expired objects would push those of calls out of the cache.
+    this.#values.release(name);
+  }
+
+  /** Loads the indexed values that are not in memory, with one read. */
+  preloadValues(epoch: number, instances: readonly string[]): Promise<void> {
+    return this.#values.loadMissing(instances.map((instance) => `${epoch}/${instance}`));
   }
 
   removeEpoch(epoch: number): void {

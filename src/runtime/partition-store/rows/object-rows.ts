@@ -23,9 +23,13 @@ import {
 } from "./row-formats.ts";
 
 const EMPTY_INBOX: ReadonlyMap<number, InboxItem> = new Map();
+/** Bounds of the state keys that an instance's row lists. Each write of the state rewrites it. */
+const LISTED_KEYS = { countMax: 16, charactersMax: 256 };
+const UNLISTED: readonly string[] = [];
 const UNUSED: InstanceMetadata = {
   owner: undefined,
   hasRows: false,
+  stateKeys: UNLISTED,
   times: undefined,
   grouped: undefined,
   hasInbox: false,
@@ -66,7 +70,7 @@ export class ObjectRows implements ObjectTables {
 
   setLock(instance: string, owner: InvocationId | undefined): void {
     const before = this.#instances.get(instance);
-    const { hasRows, times, grouped } = before ?? UNUSED;
+    const { hasRows, stateKeys, times, grouped } = before ?? UNUSED;
     if (owner === undefined) {
       const isEmpty = before === undefined || this.inboxHead(instance) === undefined;
       this.#assert(isEmpty, "no invocation waits for a key that is free", instance);
@@ -78,7 +82,7 @@ export class ObjectRows implements ObjectTables {
     // An invocation that finds the key locked queues behind the owner, so a free key has an empty
     // inbox.
     const hasInbox = before?.owner === undefined ? before?.hasInbox === true : before.hasInbox;
-    this.#instances.put(instance, { owner, hasRows, times, grouped, hasInbox });
+    this.#instances.put(instance, { owner, hasRows, stateKeys, times, grouped, hasInbox });
   }
 
   groupedCalls(instance: string): GroupedCallsOfKey | undefined {
@@ -105,24 +109,70 @@ export class ObjectRows implements ObjectTables {
     return this.#instances.isLoaded(instance);
   }
 
-  /** Records in the instance's row that it has state or promises. */
-  #noteRows(instance: string): void {
-    const metadata = this.#instances.get(instance);
-    if (metadata?.hasRows !== true) {
-      const { owner, grouped, hasInbox } = metadata ?? UNUSED;
-      this.#instances.put(instance, { owner, hasRows: true, times: undefined, grouped, hasInbox });
+  /**
+   * Records in the instance's row that it has state or promises.
+   * @param stateKey the key that is being set, or undefined for a promise
+   */
+  #noteRows(instance: string, stateKey: string | undefined): void {
+    const metadata = this.#instances.get(instance) ?? UNUSED;
+    const { owner, hasRows, stateKeys, grouped, hasInbox } = metadata;
+    if (!hasRows) {
+      const row = { owner, hasRows: true, stateKeys, times: undefined, grouped, hasInbox };
+      this.#instances.put(instance, row);
+    } else if (stateKeys.length > 0 && (stateKey === undefined || !stateKeys.includes(stateKey))) {
+      const listed = stateKey === undefined ? UNLISTED : listOf([...stateKeys, stateKey]);
+      this.#instances.put(instance, { ...metadata, stateKeys: listed });
     }
   }
 
   /**
    * Clears `hasRows` if the instance has lost its last row, so that unused keys do not stay in the
    * store.
+   * @param removed the state keys that were just deleted
    */
-  #forgetRows(instance: string): void {
+  #forgetRows(instance: string, removed: readonly string[]): void {
     const metadata = this.#instances.get(instance);
     if (metadata?.hasRows !== true) return;
-    if (!this.#states.isEmpty(instance) || !this.#promises.isEmpty(instance)) return;
-    this.#putOrDelete(instance, { ...metadata, hasRows: false, times: undefined });
+    if (metadata.stateKeys.length > 0) {
+      const stateKeys = metadata.stateKeys.filter((key) => !removed.includes(key));
+      if (stateKeys.length > 0) {
+        this.#instances.put(instance, { ...metadata, stateKeys });
+        return;
+      }
+    } else if (!this.#states.isEmpty(instance) || !this.#promises.isEmpty(instance)) return;
+    const empty = { hasRows: false, stateKeys: UNLISTED, times: undefined };
+    this.#putOrDelete(instance, { ...metadata, ...empty });
+  }
+
+  #listedKeys(instance: string): readonly string[] {
+    return this.#instances.get(instance)?.stateKeys ?? UNLISTED;
+  }
+
+  areRowsKnown(instance: string): boolean {
+    return !this.hasRows(instance) || this.#listedKeys(instance).length > 0;
+  }
+
+  listStateKeys(instance: string, wereRowsKnown: boolean): void {
+    if (this.areRowsKnown(instance)) return;
+    const stateKeys = this.findKeysToList(instance, wereRowsKnown);
+    if (stateKeys.length === 0) return;
+    this.#instances.put(instance, { ...(this.#instances.get(instance) ?? UNUSED), stateKeys });
+  }
+
+  /** Returns the keys that `listStateKeys` would list for an instance whose rows are not known. */
+  findKeysToList(instance: string, wereRowsKnown: boolean): readonly string[] {
+    // If the current record has added the first promise, that is in memory.
+    const mayHavePromises = !wereRowsKnown || this.#promises.isLoaded(instance);
+    const keys = this.#states.keysUpTo(instance, LISTED_KEYS.countMax);
+    if (keys === undefined || (mayHavePromises && !this.#promises.isEmpty(instance))) {
+      return UNLISTED;
+    }
+    return listOf(keys);
+  }
+
+  /** Tries to learn with one scan that none of these instances has promises. */
+  preloadPromises(instances: readonly string[]): Promise<void> {
+    return this.#promises.loadIfAllEmpty(instances);
   }
 
   /**
@@ -182,22 +232,23 @@ export class ObjectRows implements ObjectTables {
     this.#knowEmpty(instance, this.#states);
     if (value === undefined) {
       this.#states.delete(instance, key);
-      this.#forgetRows(instance);
+      this.#forgetRows(instance, [key]);
       return;
     }
-    this.#noteRows(instance);
+    this.#noteRows(instance, key);
     this.#states.set(instance, key, value);
   }
 
   clearState(instance: string): void {
     this.#knowEmpty(instance, this.#states);
-    this.#states.clear(instance);
-    this.#forgetRows(instance);
+    const listed = this.#listedKeys(instance);
+    if (listed.length === 0) this.#states.clear(instance);
+    for (const key of listed) this.#states.delete(instance, key);
+    this.#forgetRows(instance, listed);
   }
 
   hasState(instance: string): boolean {
-    this.#knowEmpty(instance, this.#states);
-    return !this.#states.isEmpty(instance);
+    return this.areRowsKnown(instance) ? this.hasRows(instance) : !this.#states.isEmpty(instance);
   }
 
   hasRows(instance: string): boolean {
@@ -221,7 +272,7 @@ export class ObjectRows implements ObjectTables {
 
   /** Throws `CacheMissSignal` until everything that `clearState` will need is in memory. */
   expectClear(instance: string): void {
-    if (!this.hasRows(instance)) return;
+    if (this.areRowsKnown(instance)) return;
     this.#states.expectClear(instance);
     this.#promises.isEmpty(instance);
   }
@@ -238,13 +289,19 @@ export class ObjectRows implements ObjectTables {
 
   setPromise(instance: string, key: string, promise: PromiseStatus): void {
     this.#knowEmpty(instance, this.#promises);
-    this.#noteRows(instance);
+    this.#noteRows(instance, undefined);
     this.#promises.set(instance, key, promise);
   }
 
   clearPromises(instance: string): void {
     this.#knowEmpty(instance, this.#promises);
     this.#promises.clear(instance);
-    this.#forgetRows(instance);
+    this.#forgetRows(instance, []);
   }
+}
+
+/** Returns state keys as an instance's row lists them: not at all if they exceed the bounds. */
+function listOf(keys: string[]): readonly string[] {
+  const { countMax, charactersMax } = LISTED_KEYS;
+  return keys.length > countMax || keys.join("").length > charactersMax ? UNLISTED : keys.sort();
 }

@@ -1,6 +1,15 @@
 /** Defines how invocation statuses and the rows of keyed instances are cached and stored. */
 
-import { bool, decode, encodeToSharedChunk, field, message, optional } from "#base/wire-codec";
+import {
+  bool,
+  decode,
+  encodeToSharedChunk,
+  field,
+  message,
+  optional,
+  repeated,
+  string,
+} from "#base/wire-codec";
 import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
 import { objectExpiryTimesCodec } from "#core/records/catalogue-codec";
 import { groupedCallsCodec } from "#core/records/group-codec";
@@ -26,6 +35,11 @@ export interface InstanceMetadata {
   readonly owner: InvocationId | undefined;
   /** True if the instance may have stored state or promises. */
   readonly hasRows: boolean;
+  /**
+   * All keys of the state, sorted, or none if the row does not list them. An instance with listed
+   * keys has no promises. So it can be cleared without a scan, which costs more than all the rest.
+   */
+  readonly stateKeys: readonly string[];
   readonly times: ObjectExpiryTimes | undefined;
   readonly grouped: GroupedCallsOfKey | undefined;
   /**
@@ -42,6 +56,7 @@ const storedInstanceCodec = message<StoredInstance>({
   hasRows: field(2, bool),
   times: optional(3, objectExpiryTimesCodec),
   grouped: optional(4, groupedCallsCodec),
+  stateKeys: repeated(5, string),
 });
 
 /**
@@ -98,6 +113,7 @@ export function instanceFormat(
     isEqual: (left, right) =>
       left.owner === right.owner &&
       left.hasRows === right.hasRows &&
+      left.stateKeys === right.stateKeys &&
       left.times === right.times &&
       left.grouped === right.grouped,
   };

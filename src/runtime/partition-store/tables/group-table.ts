@@ -113,6 +113,12 @@ export class RowGroupTable<V> {
     return !this.#hasMoreThan(0, this.#group(parent));
   }
 
+  /** Returns the keys of a group, or undefined if it has more than `countMax` rows. */
+  keysUpTo(parent: string, countMax: number): string[] | undefined {
+    const group = this.#group(parent);
+    return this.#hasMoreThan(countMax, group) ? undefined : [...group.rows.keys()];
+  }
+
   /** True if the cache has an entry for the group. */
   isLoaded(parent: string): boolean {
     return this.#cache.get(parent) !== undefined;
@@ -235,6 +241,22 @@ export class RowGroupTable<V> {
       .finally(() => this.#loads.delete(group));
     this.#loads.set(group, load);
     return load;
+  }
+
+  /**
+   * Loads several groups with one scan if the engine has no row from the first of them to the last.
+   * That is usual in a table that few of them use.
+   */
+  async loadIfAllEmpty(parents: readonly string[]): Promise<void> {
+    const groups = parents.map((parent) => this.#group(parent)).filter(({ isWhole }) => !isWhole);
+    const prefixes = groups.map((group) => this.#prefixOf(group)).sort(Buffer.compare);
+    const [start, last] = [prefixes[0], prefixes.at(-1)];
+    if (start === undefined || last === undefined) return;
+    const found = this.#reader.scan({ start, end: prefixEnd(last) }, { limit: 1, keysOnly: true });
+    const complete = async (group: Group<V>) => {
+      if ((await found).length === 0) this.#completeGroup(group);
+    };
+    await Promise.all(groups.map((group) => this.#cache.read(group, () => complete(group))));
   }
 
   #loadFirst(parent: string, count: number): Promise<void> {

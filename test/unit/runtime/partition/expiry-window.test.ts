@@ -24,21 +24,29 @@ test("a window gives out the first entries of its queue, each once, and misses n
   const property = fc.asyncProperty(fc.array(turn, { minLength: 5 }), async (turns) => {
     const window = new ExpiryQueueCache();
     const queue: ExpiryQueueEntry[] = [];
+    /** Entries that no read finds yet. */
+    const unflushed = new Set<ExpiryQueueEntry>();
     let number = 0;
     const add = (added: readonly { timeMs: number; count: number }[]) => {
       for (const { timeMs, count } of added) {
         // A later entry may sort before or behind the earlier ones of its time.
-        for (let i = 0; i < count; i++)
-          queue.push({ timeMs, instance: `${++number % 7}-${number}` });
+        for (let i = 0; i < count; i++) {
+          const entry = { timeMs, instance: `${++number % 7}-${number}` };
+          queue.push(entry);
+          unflushed.add(entry);
+        }
         window.note(timeMs);
       }
       queue.sort(compare);
     };
     const take = async ({ during, ...wish }: Omit<(typeof turns)[number], "before">) => {
-      const taken = await window.take(wish, async (after, limit) => {
-        const page = queue.filter((each) => compare(each, after) > 0).slice(0, limit);
-        add(during);
-        return page;
+      const taken = await window.take(wish, {
+        flush: async () => unflushed.clear(),
+        async read(after, limit) {
+          const page = queue.filter((each) => compare(each, after) > 0 && !unflushed.has(each));
+          add(during);
+          return page.slice(0, limit);
+        },
       });
       expect(taken).toEqual(queue.splice(0, taken.length));
       expect(taken.length).toBeLessThanOrEqual(wish.countMax);
@@ -56,4 +64,22 @@ test("a window gives out the first entries of its queue, each once, and misses n
   });
 
   await fc.assert(property, { numRuns: 20 });
+});
+
+test("a backlog takes one flush, although calls keep adding entries behind it", async () => {
+  const window = new ExpiryQueueCache();
+  const backlog = Array.from({ length: 2_000 }, (_, i) => ({ timeMs: i + 1, instance: "" }));
+  let [flushes, count] = [0, 0];
+  const queue = {
+    flush: async () => void flushes++,
+    read: async ({ timeMs }: ExpiryQueueEntry, limit: number) =>
+      backlog.slice(timeMs, timeMs + limit),
+  };
+
+  while (window.firstMs <= 5_000) {
+    count += (await window.take({ upToMs: 5_000, countMax: 64 }, queue)).length;
+    window.note(9_000);
+  }
+
+  expect([count, flushes]).toEqual([2_000, 1]);
 });

@@ -18,8 +18,10 @@ import { ExpiryQueueCache } from "../expiry-window.ts";
 import type { ObjectExpiryProgress } from "../leader-statistics.ts";
 import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
-/** Most objects that one log record visits or expires. */
+/** Most objects that one log record of a walk visits. */
 const STEP_OBJECTS = 32;
+/** Most objects that one log record expires. Calls wait while it is applied. */
+const EXPIRED_OBJECTS = 64;
 /**
  * When prefetching for a log record, the rows of this many objects are read per event loop
  * iteration.
@@ -216,14 +218,17 @@ export class ObjectMaintenanceTask implements LeaderTask {
     // able to clear the mark.
     tended.blockedAtMs = services.clock.monotonicMs();
     const running = await store.readStored((state) => runningExpiryHandlers(state, row).length);
-    const countMax = callee === undefined ? STEP_OBJECTS : EXPIRY_HANDLERS_MAX - running;
+    const countMax = callee === undefined ? EXPIRED_OBJECTS : EXPIRY_HANDLERS_MAX - running;
     if (countMax <= 0) return;
     tended.blockedAtMs = undefined;
     const upToMs = services.clock.nowMs() - (row.expiresAfterMs ?? NEVER);
-    const taken = await tended.window.take({ upToMs, countMax }, async (after, limit) => {
-      await services.flush();
-      return store.catalogue.readQueue(service, after, limit);
-    });
+    const taken = await tended.window.take(
+      { upToMs, countMax },
+      {
+        flush: () => services.flush(),
+        read: (after, limit) => store.catalogue.readQueue(service, after, limit),
+      },
+    );
     if (taken[0] === undefined) return;
     const due = taken.map((each) => ({ ...each, ...this.#callOf(entry, each.instance) }));
     const isApplied = await this.#apply({ kind: "expire", service, due, callee }, due.length);

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import { assertCatalogue } from "#fixtures/catalogue-invariants";
+import { WAIT_RULE } from "#fixtures/limit-partitions";
 import { noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { CRAMPED, PARTITION_ID, ROOMY, TestPartition } from "#fixtures/partition";
 import { END, output, PIN } from "#fixtures/partition-commands";
@@ -23,6 +24,7 @@ const settings = fc.record({
   afterMs: fc.constantFrom(undefined, 1_000, 1_000, 3_000),
   handler: fc.constantFrom(undefined, undefined, "expiring"),
   index: fc.constantFrom("", "a", "a, b", "b.x, c"),
+  isFormat6: fc.constantFrom(true, true, false),
 });
 const action = fc.oneof(
   { arbitrary: fc.record({ kind: fc.constant("end"), instance, changes }), weight: 4 },
@@ -60,8 +62,9 @@ class Player {
       await notes.partition.flush();
       notes.partition = await notes.partition.crash(CRAMPED);
     } else if (action.kind === "follow") {
-      const { afterMs, index } = action.settings;
-      await notes.follow(...((afterMs ?? index) ? [noteRule(action.settings)] : []));
+      const { afterMs, index, isFormat6 } = action.settings;
+      const own = (afterMs ?? index) ? [noteRule(action.settings)] : [];
+      await notes.apply({ kind: "update-rules", rules: isFormat6 ? [...own, WAIT_RULE] : own });
       if (this.#afterMs === Number.POSITIVE_INFINITY) this.#sinceMs = nowMs;
       this.#afterMs = afterMs ?? Number.POSITIVE_INFINITY;
     } else if (action.kind === "patch") {
