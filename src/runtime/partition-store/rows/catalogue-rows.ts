@@ -184,7 +184,7 @@ export class ObjectCatalogueRows implements CatalogueTables {
   ): Promise<ExpiryQueueEntry[]> {
     const prefix = this.#queuePrefix(service);
     const range = { start: keyAfter(this.#queueKey(service, after)), end: prefixEnd(prefix) };
-    const rows = await this.#reader.scan(range, { limit });
+    const rows = await this.#reader.scan(range, { limit, keysOnly: true });
     return rows.map(({ key }) => ({
       timeMs: readUint64(key, prefix.length),
       instance: readTextKey(key.subarray(prefix.length + 8)),
