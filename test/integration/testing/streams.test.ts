@@ -129,6 +129,19 @@ test.each([
   },
 );
 
+test("a kept draft has the messages that waited for their batch when the step failed", async () => {
+  const ask = async ({ append }: Draft<unknown>) => {
+    append("last words");
+    throw new Error("the model has hung up");
+  };
+
+  await play("kept", (stream) =>
+    stream.run("ask", ask, { keep: true, maxRetryAttempts: 1 }).catch(() => undefined),
+  );
+
+  expect(await server.messagesOf("kept")).toEqual(["last words"]);
+});
+
 test("the end of an attempt ends the model's request, and half a result does not count", async () => {
   const runs: Promise<string>[] = [];
   script = (stream) =>
