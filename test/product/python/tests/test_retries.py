@@ -44,7 +44,6 @@ def test_a_budget_refuses_a_retry_and_the_last_text_stays(stet_server: Server) -
 
     async def write(draft: stet.Draft[str]) -> None:
         draft.append(f"run {next(runs)}")
-        await draft.flush()
         raise ConnectionError("down")
 
     async def script(ctx: stet.ObjectContext) -> object:
