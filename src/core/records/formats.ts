@@ -163,7 +163,8 @@ const FIRST_FORMATS = {
    * - A permit can free its slots while its invocation backs off.
    * - Handlers can read a stream without waiting, and a budget's refusal describes the budget.
    *
-   * The partition rule that turns this on also makes new journals count their bytes.
+   * The partition rule that turns this on also makes new journals count their bytes, and the rows
+   * of objects that can expire list their state keys.
    */
   waits: 6,
   /**
