@@ -1,5 +1,6 @@
 import { outboxMessageCodec } from "#core/records/row-codec";
-import type { OutboxMessage, OutboxTable } from "#core/state-machine/index";
+import type { DeliveredMessage, OutboxMessage, OutboxTable } from "#core/state-machine/index";
+import type { WriteBatch } from "#engine";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import type { PartitionMetadata } from "../metadata/partition-metadata.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
@@ -9,8 +10,8 @@ import {
   type RowLayout,
   valueFormOfCodec,
 } from "../tables/row-layout.ts";
-import type { TableContext } from "../tables/table-registry.ts";
-import { WriteOnlyTable } from "../tables/write-only-table.ts";
+import type { StoredTable, TableContext } from "../tables/table-registry.ts";
+import type { UndoLog } from "../tables/undo-log.ts";
 
 export const OUTBOX_LAYOUT: RowLayout<number, OutboxMessage> = {
   table: "outbox",
@@ -23,53 +24,85 @@ export const OUTBOX_LAYOUT: RowLayout<number, OutboxMessage> = {
  */
 const REMOVED_ONE_BY_ONE_MAX = 1_024;
 
-/** Messages to other partitions, by ascending number. The numbers may have gaps. */
-export class OutboxRows implements OutboxTable {
-  readonly #rows: WriteOnlyTable;
+type OutboxNumbers = Pick<PartitionMetadata, "outboxSequence" | "outboxTruncatedTo">;
+
+/**
+ * Messages to other partitions, by ascending number. The numbers may have gaps. A message that is
+ * truncated before the next flush never reaches the engine.
+ */
+export class OutboxRows implements OutboxTable, StoredTable {
   readonly #prefix: Uint8Array;
   readonly #metadata: CurrentMetadata;
+  readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
+  /** The messages that were added since the last flush, and not truncated. */
+  #added: DeliveredMessage[] = [];
+  /** The numbers at the last flush. The engine has the messages between them. */
+  #stored: OutboxNumbers;
+  readonly #undoAdd = (): void => void this.#added.pop();
 
   constructor({ partitionId, undo, metadata, tables }: TableContext) {
-    this.#rows = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "outbox")));
     this.#prefix = prefixOfLayout(OUTBOX_LAYOUT, partitionId);
     this.#metadata = metadata;
+    this.#undo = undo;
     this.#assert = rowAssertion(partitionId, "sequence");
+    this.#stored = metadata.row;
+    tables.add(this);
+  }
+
+  async load(): Promise<void> {
+    this.#stored = this.numbers;
   }
 
   /**
    * The sequence numbers of the last outbox message, and of the last message that its receiver is
    * known to have applied.
    */
-  get numbers(): Pick<PartitionMetadata, "outboxSequence" | "outboxTruncatedTo"> {
+  get numbers(): OutboxNumbers {
     return this.#metadata.row;
   }
 
-  add(outgoing: OutboxMessage): number {
-    const sequence = this.#metadata.row.outboxSequence + 1;
+  get dirtyCount(): number {
+    return this.#added.length;
+  }
+
+  add(message: OutboxMessage): number {
+    const sequence = this.numbers.outboxSequence + 1;
     this.#metadata.change({ outboxSequence: sequence });
-    const key = () => OUTBOX_LAYOUT.key(this.#prefix, sequence);
-    this.#rows.add(`${sequence}`, key, () => OUTBOX_LAYOUT.encode(outgoing));
+    this.#added.push({ sequence, message });
+    this.#undo.push(this.#undoAdd);
     return sequence;
   }
 
   truncate(upTo: number): void {
-    const { outboxSequence, outboxTruncatedTo: before } = this.#metadata.row;
+    const { outboxSequence, outboxTruncatedTo } = this.numbers;
     this.#assert(upTo <= outboxSequence, "only what was sent can have arrived", upTo);
-    if (upTo <= before) return;
-    this.#remove(before + 1, upTo);
+    if (upTo <= outboxTruncatedTo) return;
     this.#metadata.change({ outboxTruncatedTo: upTo });
+    const before = this.#added;
+    const firstKept = before.findIndex(({ sequence }) => sequence > upTo);
+    this.#added = firstKept < 0 ? [] : before.slice(firstKept);
+    this.#undo.push(() => {
+      this.#added = before;
+    });
   }
 
-  #remove(first: number, last: number): void {
+  collect(batch: WriteBatch): void {
+    const first = this.#stored.outboxTruncatedTo + 1;
+    const last = Math.min(this.numbers.outboxTruncatedTo, this.#stored.outboxSequence);
     if (last - first >= REMOVED_ONE_BY_ONE_MAX) {
-      const start = OUTBOX_LAYOUT.key(this.#prefix, first);
-      const end = OUTBOX_LAYOUT.key(this.#prefix, last + 1);
-      this.#rows.removeRange({ start, end }, (name) => Number(name) <= last);
-      return;
+      batch.deleteRange(this.#keyOf(first), this.#keyOf(last + 1));
+    } else {
+      for (let sequence = first; sequence <= last; sequence++) batch.delete(this.#keyOf(sequence));
     }
-    for (let sequence = first; sequence <= last; sequence++) {
-      this.#rows.remove(`${sequence}`, () => OUTBOX_LAYOUT.key(this.#prefix, sequence));
+    for (const { sequence, message } of this.#added) {
+      batch.put(this.#keyOf(sequence), OUTBOX_LAYOUT.encode(message));
     }
+    this.#added = [];
+    this.#stored = this.numbers;
+  }
+
+  #keyOf(sequence: number): Uint8Array {
+    return OUTBOX_LAYOUT.key(this.#prefix, sequence);
   }
 }

@@ -55,8 +55,11 @@ const BACKOFF = { firstMs: 20, maxMs: 500 };
 const STALL_RETRIES = 3;
 /** Time after which a queue tries again to read a message that did not fit in memory. */
 const READ_DELAY_MS = 10;
-/** Acknowledged messages are deleted in batches of this many, or after `TRUNCATE_DELAY_MS`. */
-const TRUNCATE_COUNT = 512;
+/**
+ * Acknowledged messages are deleted in batches of this many, or after `TRUNCATE_DELAY_MS`. Each
+ * batch costs a log record, but a message that is deleted before the next flush is never stored.
+ */
+const TRUNCATE_COUNT = 16;
 const TRUNCATE_DELAY_MS = 1_000;
 
 /**

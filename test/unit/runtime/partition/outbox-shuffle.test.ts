@@ -291,6 +291,14 @@ test("what all receivers have applied is forgotten, up to the first that is miss
   expect(lab.truncated).toEqual([64, 100]);
 });
 
+test("a busy outbox is truncated without delay, so that a flush finds few messages", async () => {
+  const lab = new Lab();
+  lab.quick.add(1);
+  await lab.start();
+  for (const message of messages(1, 50)) lab.send([message]);
+  expect(lab.truncated).toEqual([16, 32, 48]);
+});
+
 test("what arrived is forgotten across a gap in the numbers", async () => {
   const later = 2 ** 50;
   const lab = new Lab([...messages(1, 5), ...messages(later + 1, later + 3)]);
