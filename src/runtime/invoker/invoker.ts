@@ -575,9 +575,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#observer.onLeft?.(active.invocationId);
   }
 
-  #releaseSlot({ service }: ActiveInvocation): void {
+  #releaseSlot(active: ActiveInvocation): void {
+    this.#limitPreemption.unwatch(active);
     this.#observer.onSlotReleased?.();
-    this.#quota.release(service);
+    this.#quota.release(active.service);
   }
 
   /** Finds an invocation in order to change it, and unparks it if necessary. */

@@ -1,3 +1,5 @@
+import { ChurningMap } from "#base/churning-map";
+import type { InvocationId } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { AttemptStream } from "../execution/attempt-stream.ts";
@@ -8,6 +10,13 @@ import { isHandlerIdle, PREEMPT_WAIT_MS_MIN } from "../queues/slot-preemption.ts
 /** The longest poll interval. Polls slow down while all slot holders stay idle. */
 const POLL_MS_MAX = 1_000;
 
+/** An invocation that holds a slot in a limit. */
+interface Holder {
+  readonly active: ActiveInvocation;
+  /** How long it had been idle when its partition was last asked whether to preempt it. */
+  idleAtQueryMs: number;
+}
+
 /**
  * Preempts handlers that hold a slot in a limit while they only wait. It reports them to their
  * partitions, and asks those that the partitions choose to suspend. Otherwise a parent could wait
@@ -16,11 +25,7 @@ const POLL_MS_MAX = 1_000;
 export class LimitPreemption implements Deadline {
   readonly #deadlines: Deadlines;
   readonly #silent: IntrusiveQueue<AttemptStream>;
-  /**
-   * The invocations that hold a slot in a limit, each with how long it had been idle when its
-   * partition was last asked whether to preempt it. Each poll removes those whose attempt is over.
-   */
-  readonly #holders = new Map<ActiveInvocation, number>();
+  readonly #holders = new ChurningMap<InvocationId, Holder>();
   /** Partitions with a query in flight. */
   readonly #queried = new Set<InvokerHost>();
   #pollMs = 0;
@@ -39,25 +44,32 @@ export class LimitPreemption implements Deadline {
    * limit.
    */
   watch(active: ActiveInvocation): void {
-    this.#holders.set(active, 0);
+    this.#holders.set(active.invocationId, { active, idleAtQueryMs: 0 });
     if (this.heapIndex === NOT_SCHEDULED || this.#pollMs > PREEMPT_WAIT_MS_MIN)
       this.#pollIn(PREEMPT_WAIT_MS_MIN);
+  }
+
+  /**
+   * Stops polling an invocation whose attempt is over. If it stayed until the next poll, the garbage
+   * collector would have to copy all that it refers to.
+   */
+  unwatch(active: ActiveInvocation): void {
+    const { invocationId } = active;
+    if (this.#holders.size > 0 && this.#holders.get(invocationId)?.active === active)
+      this.#holders.delete(invocationId);
   }
 
   /** Polls the slot holders, and suspends idle ones whose slot another call needs. */
   fire(): void {
     const waiting: ActiveInvocation[] = [];
     let pollMs = POLL_MS_MAX;
-    for (const [active, idleAtQueryMs] of this.#holders) {
-      if (!active.holdsSlot) {
-        this.#holders.delete(active);
-        continue;
-      }
+    for (const holder of this.#holders.values()) {
+      const { active, idleAtQueryMs } = holder;
       const silentMs = active.stream?.silentMs ?? 0;
       pollMs = Math.min(pollMs, silentMs / 2);
       if (!isDue(silentMs, idleAtQueryMs) || this.#queried.has(active.host)) continue;
       if (!this.#canSuspend(active)) continue;
-      this.#holders.set(active, silentMs);
+      holder.idleAtQueryMs = silentMs;
       waiting.push(active);
     }
     if (this.#holders.size > 0) this.#pollIn(Math.max(PREEMPT_WAIT_MS_MIN, pollMs));
@@ -81,7 +93,7 @@ export class LimitPreemption implements Deadline {
     this.#queried.delete(host);
     for (const active of invocations) {
       if (!wanted.has(active.invocationId) || !this.#canSuspend(active)) continue;
-      this.#holders.delete(active);
+      this.unwatch(active);
       active.stream?.askToSuspend();
     }
   }
