@@ -1,12 +1,7 @@
 import { assert } from "#base/assert";
 import type { PartitionLog, StateMachine } from "#cluster";
 import { hasCode } from "#core/errors/index";
-import {
-  type InvocationId,
-  partitionKeyHigh32,
-  partitionKeyLow32,
-  type ScheduleProblem,
-} from "#core/model/index";
+import type { InvocationId, ScheduleProblem } from "#core/model/index";
 import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
@@ -58,6 +53,7 @@ import { type PartitionMetrics, requestOutcomeOfError } from "./partition-metric
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import type { InvocationProgress, ProgressRequest } from "./progress/progress.ts";
 import { RetainedCounter } from "./retained-counter.ts";
+import { partitionOfId } from "./routing/partition-of-id.ts";
 import { PartitionRouter } from "./routing/partition-router.ts";
 import { requireFormatForRequest, traitsOfRequest } from "./rpc/request-kinds.ts";
 import { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";
@@ -301,7 +297,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   }
 
   partitionOf(id: InvocationId): number {
-    return this.#options.table.partitionIdOfHalves(partitionKeyHigh32(id), partitionKeyLow32(id));
+    return partitionOfId(this.#options.table, id);
   }
 
   partitionOfKey(partitionKey: bigint): number {
