@@ -15,6 +15,7 @@ import { openRocksDbEngine } from "#engine";
 import { limitRule } from "#fixtures/limit-partitions";
 import { PARTITION_ID, RELEASED } from "#fixtures/partition";
 import { remote } from "#fixtures/partition-commands";
+import { prefetchRowsForCommands } from "#runtime/partition/read-ahead";
 import { createCacheBudgets } from "#runtime/partition-store/cache/cache-budgets";
 import { PartitionStore, StoreFlusher } from "#runtime/partition-store/index";
 
@@ -53,7 +54,8 @@ async function applyCommand(command: Command): Promise<void> {
     store.rollBackRecord();
     const missing = store.missingOf(error);
     if (missing === undefined) throw error;
-    return missing.load().then(() => applyCommand(command));
+    const loads = [missing.load(), prefetchRowsForCommands([command], store)];
+    return Promise.all(loads).then(() => applyCommand(command));
   }
   store.commitRecord(logIndex);
   for (const effect of effects) {

@@ -434,8 +434,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "calls hold a shared limit while they wait for their scope",
     file: "src/core/state-machine/flow-control/ticket-plan.ts",
-    from: "const ordered = paths.flatMap(",
-    to: "const ordered = paths.toReversed().flatMap(",
+    from: "for (const path of paths) {",
+    to: "for (const path of paths.toReversed()) {",
   },
   {
     name: "a lease never ends",

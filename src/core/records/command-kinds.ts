@@ -56,7 +56,10 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   deliver: {
     bytes: ({ items }) => sum(items, ({ message }) => outboxPayloadBytesOf(message)),
     rows: ({ items }, visit) => {
-      for (const { message } of items) if (!isStreamMessage(message)) visit(receiverIdOf(message));
+      for (const { message } of items) {
+        const isForLimit = message.kind === "ask-ticket" || message.kind === "report-ticket";
+        if (!isForLimit && !isStreamMessage(message)) visit(receiverIdOf(message));
+      }
     },
   },
   "fire-timers": {
@@ -118,6 +121,8 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
 /** Approximate memory of an outbox message besides its fields, and of each object in it. */
 const MESSAGE_OVERHEAD_BYTES = 256;
 const OBJECT_BYTES = 48;
+/** Each call under a limit sends three of these. Their fields are short, and are not measured. */
+const TICKET_MESSAGE_BYTES = 768;
 
 /** Bytes of the values that a command carries. */
 export function payloadBytesOf(command: Command): number {
@@ -144,6 +149,9 @@ function outboxPayloadBytesOf(message: OutboxMessage): number {
  * metadata of a failure can be as large as a payload.
  */
 export function outboxMessageBytesOf(message: OutboxMessage): number {
+  const { kind } = message;
+  if (kind === "ask-ticket" || kind === "grant-ticket") return TICKET_MESSAGE_BYTES;
+  if (kind === "report-ticket") return TICKET_MESSAGE_BYTES * (1 + message.settlements.length);
   return MESSAGE_OVERHEAD_BYTES + contentBytesOf(message);
 }
 

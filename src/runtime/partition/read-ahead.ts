@@ -1,10 +1,11 @@
 /**
- * Prefetches the rows that attempt events will need, concurrently instead of one by one during
+ * Prefetches the rows that the next records will need, concurrently instead of one by one during
  * apply.
  */
 
 import { type AttemptEvent, isExclusive, serviceInstanceKeyOf } from "#core/model/index";
 import { stateKeyOfIndexField } from "#core/model/services/object-settings";
+import { prefetchTicketRows } from "#core/state-machine/flow-control/coordinator/read-ahead";
 import { hasWaitsFeature } from "#core/state-machine/flow-control/wait-rule";
 import type { Command, CommandOf, PartitionState } from "#core/state-machine/index";
 import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
@@ -22,6 +23,8 @@ export async function prefetchRowsForCommands(
   await Promise.all(
     commands.map((command) => {
       if (command.kind === "tend-objects") return preloadObjectRows(command.step, store);
+      if (command.kind === "deliver")
+        return store.readStored((state) => prefetchTicketRows(state, command.items));
       return command.kind === "attempt-event" && store.readStored((state) => touch(state, command));
     }),
   );

@@ -12,7 +12,6 @@ import {
 import { acceptRequest, attachToInvocation } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
-import { prefetchTicketRows } from "../flow-control/coordinator/read-ahead.ts";
 import { applyTicketMessage } from "../flow-control/ticket-responses.ts";
 import { leaveGroup } from "../groups/coordinator.ts";
 import { applyGroupInstruction, applyGroupResult } from "../groups/member.ts";
@@ -33,9 +32,9 @@ import { continueKill, kill } from "./kill-invocation.ts";
 export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
-  prefetchTicketRows(turn.state, items);
   const toStreams = items.filter(({ message }) => isStreamMessage(message));
-  turn.state.streams.expect(toStreams.map(({ message }) => receiverIdOf(message)));
+  if (toStreams.length > 0)
+    turn.state.streams.expect(toStreams.map(({ message }) => receiverIdOf(message)));
   for (const { sequence, message } of items) {
     if (sequence <= last) continue;
     applyOutboxMessage(turn, message);

@@ -24,6 +24,7 @@ interface Running {
  */
 export function ensureClaims(turn: Turn, running: Running): void {
   const { id, status } = running;
+  if (status.metadata.hasClaims === true) return;
   const holdsSlots = status.metadata.target.scope !== undefined;
   const metadata = withClaims(turn, { id, metadata: status.metadata }, { holdsSlots });
   running.status = { ...status, metadata };

@@ -18,7 +18,8 @@ export interface Claimant {
   readonly metadata: InvocationMetadata;
 }
 
-const NO_CLAIMS: Claims = {
+/** Has every field, so that all claims have one shape, which V8 copies fastest. */
+const NO_CLAIMS: Required<Claims> = {
   tickets: [],
   wanted: [],
   reservations: [],
@@ -30,6 +31,9 @@ const NO_CLAIMS: Claims = {
   askNumber: undefined,
   senders: undefined,
   used: [],
+  leaseUntilMs: undefined,
+  lostLeases: undefined,
+  isInterrupted: undefined,
 };
 
 /** Returns whether an invocation needs tickets. Most do not, and so cost no row and no message. */
@@ -49,7 +53,7 @@ export function withClaims(
   initial: Partial<Claims>,
 ): InvocationMetadata {
   if (metadata.hasClaims === true) return metadata;
-  turn.state.limits.claims.set(id, { ...NO_CLAIMS, ...initial });
+  turn.state.limits.claims.create(id, { ...NO_CLAIMS, ...initial });
   return { ...metadata, hasClaims: true };
 }
 
@@ -113,15 +117,15 @@ export function requestTicket(
   const { invocationId: id, path, charge, isPlaceholder } = ticket;
   const isUnmetered = () =>
     !limitLevelsWithRules(state.rules(), path).some(({ isMetered }) => isMetered);
+  const hasWaits = hasWaitsFeature(state);
   const held: HeldTicket = {
-    ...wanted,
     ticket,
+    purpose: wanted.purpose,
+    permit: wanted.permit,
     state: isPlaceholder === true ? "granted" : "asked",
     grantedIndex: 0,
-    ...(hasWaitsFeature(state) && {
-      askedMs: Math.floor(nowMs),
-      queuesWithStarts: (charge.length === 0 && isUnmetered()) || undefined,
-    }),
+    askedMs: hasWaits ? Math.floor(nowMs) : undefined,
+    queuesWithStarts: (hasWaits && charge.length === 0 && isUnmetered()) || undefined,
   };
   changeClaims(turn, id, { tickets: [...claimsOf(state, id).tickets, held] });
   const targetId = coordinatorIdOf(path);
@@ -140,11 +144,14 @@ export function limitGrantOf(
   askNumber: number | undefined,
 ): LimitGrant {
   const { tickets } = claimsOf(turn.state, id);
-  const levels = tickets.flatMap(({ ticket }) =>
-    limitLevelsWithRules(turn.state.rules(), ticket.path),
-  );
-  const owesReport = levels.some(({ isMetered }) => isMetered);
-  const backOffOn = [...new Set(levels.flatMap(({ limits }) => limits.backOffOn))];
+  let owesReport = false;
+  const backOffOn: string[] = [];
+  for (const { ticket } of tickets) {
+    for (const { isMetered, limits } of limitLevelsWithRules(turn.state.rules(), ticket.path)) {
+      owesReport ||= isMetered;
+      for (const word of limits.backOffOn) if (!backOffOn.includes(word)) backOffOn.push(word);
+    }
+  }
   return { index: turn.logIndex, atMs: turn.nowMs, askNumber, owesReport, backOffOn };
 }
 

@@ -31,6 +31,7 @@ import {
   limitRootOf,
   type Permit,
   type PlannedTicket,
+  type Ticket,
 } from "./tickets.ts";
 import { hasWaitsFeature } from "./wait-rule.ts";
 
@@ -54,7 +55,8 @@ export function collectTickets(
     metadata.invokedBy.kind === "ingress" &&
     wanted.some(({ ticket }) => ticket.kind === "new" || isHeard) &&
     scopeAndLimitPaths(state.rules(), metadata).some(isCapped);
-  changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
+  if (isUndecided || claimsOf(state, id).senders !== undefined)
+    changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
   if (!hasWaitsFeature(state)) requestOpenPermits(turn, id);
   return requestFirst(turn, collector, wanted);
 }
@@ -86,7 +88,7 @@ function planAnew(turn: Turn, collector: TicketCollector): readonly PlannedTicke
       purpose !== "permit" && purpose !== "charge" && !paths.includes(ticket.path),
   );
   returnUnusedTickets(turn, id, outdated);
-  return planTickets(state, collector, claimsOf(state, id));
+  return planTickets(state, collector, claimsOf(state, id), paths);
 }
 
 function requestFirst(
@@ -187,8 +189,17 @@ export function requestPermit(
   // requests when the budget is spent, so that they cannot overspend it.
   const refusesWhenSpent =
     (hasWaitsFeature(state) && hasCancelSignal(state, invocationId)) || undefined;
-  const needs = { path, slotLevels, charge: chargeOf(cost), isYielded, refusesWhenSpent };
-  const ticket = { invocationId, number: 0, priority, kind: "new", ...needs } as const;
+  const ticket: Ticket = {
+    invocationId,
+    number: 0,
+    priority,
+    kind: "new",
+    path,
+    slotLevels,
+    charge: chargeOf(cost),
+    isYielded,
+    refusesWhenSpent,
+  };
   requestTicket(
     turn,
     { ticket, purpose: "permit", permit: name },

@@ -137,6 +137,14 @@ export interface CachedLimitRows<V> extends LimitRows<V> {
   expect(names: readonly string[]): void;
 }
 
+export interface ShortLivedLimitRows<V> extends CachedLimitRows<V> {
+  /**
+   * Stores a row that does not exist yet. If it is removed before the next flush, the store writes
+   * nothing.
+   */
+  create(name: string, value: V): void;
+}
+
 export interface ResidentLimitRows<V> extends LimitRows<V> {
   /** All rows, in an order that differs between replicas. */
   readonly rows: ReadonlyMap<string, V>;
@@ -144,9 +152,9 @@ export interface ResidentLimitRows<V> extends LimitRows<V> {
 
 export interface LimitTables {
   /** Keyed by invocation id, and stored in the invocation's partition. */
-  readonly claims: CachedLimitRows<Claims>;
+  readonly claims: ShortLivedLimitRows<Claims>;
   /** Keyed by `ticketName`. */
-  readonly tickets: CachedLimitRows<CoordinatorTicket>;
+  readonly tickets: ShortLivedLimitRows<CoordinatorTicket>;
   /** Keyed by `queuedTicketName`. */
   readonly queued: CachedLimitRows<QueuedTicket>;
   /** Keyed by the level's path. */

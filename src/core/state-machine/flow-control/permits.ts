@@ -35,6 +35,7 @@ export const PERMITS_MAX = 1_000;
  */
 const FIRST_RESPONSE_MS = 2_000;
 
+const QUOTE = 0x22;
 /** `null` as JSON. */
 const NULL = { kind: "success", value: Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c) } as const;
 
@@ -77,22 +78,18 @@ export function applyPermitCall(
     const priority = request.priority ?? issuer.status.metadata.flow?.priority ?? PRIORITIES.usual;
     const askedMs = hasWaitsFeature(turn.state) ? Math.floor(turn.nowMs) : undefined;
     const dueMs = maxWaitMs && Math.ceil(turn.nowMs + Math.max(maxWaitMs, FIRST_RESPONSE_MS));
-    const shorter = maxWaitMs !== undefined && maxWaitMs < FIRST_RESPONSE_MS && { maxWaitMs };
-    const late = askedMs !== undefined &&
-      hasCancelSignal(turn.state, id) && { calleeId: invocationId };
-    const freesOnBackOff = hasWaitsFeature(turn.state) && request.freesOnBackOff;
-    const name = `${id}.${completionId}`;
-    const permit = {
-      name,
+    const isLate = askedMs !== undefined && hasCancelSignal(turn.state, id);
+    const permit: Permit = {
+      name: `${id}.${completionId}`,
       path,
       cost,
       priority,
       completionId,
       askedMs,
       dueMs,
-      ...shorter,
-      ...late,
-      ...(freesOnBackOff && { freesOnBackOff }),
+      maxWaitMs: maxWaitMs !== undefined && maxWaitMs < FIRST_RESPONSE_MS ? maxWaitMs : undefined,
+      calleeId: isLate ? invocationId : undefined,
+      freesOnBackOff: (hasWaitsFeature(turn.state) && request.freesOnBackOff) || undefined,
     };
     changeClaims(turn, id, { permits: [...permits, permit] });
     requestPermit(turn, id, permit);
@@ -203,6 +200,7 @@ export function withLeasedPermits<Started extends StartedInvocationFields>(
   started: Started,
 ): Started {
   const claims = claimsOf(turn.state, id);
+  if (claims.permits.length === 0) return started;
   const names = claims.tickets.flatMap((held) =>
     isUndeliveredPermit(claims, held) ? held.permit : [],
   );
@@ -229,7 +227,8 @@ function markDelivered(turn: Turn, id: InvocationId, delivered: readonly Permit[
  * Returns the permit's name as JSON. It needs no escapes, since the name has no special characters.
  */
 function resultOf({ name }: Permit): InvocationResult {
-  const value = Uint8Array.from(`"${name}"`, (character) => character.charCodeAt(0));
+  const value = new Uint8Array(name.length + 2).fill(QUOTE);
+  for (let at = 0; at < name.length; at++) value[at + 1] = name.charCodeAt(at);
   return { kind: "success", value };
 }
 

@@ -18,6 +18,7 @@ import {
   replyToWaitingSends,
 } from "./claims.ts";
 import {
+  type Claims,
   coordinatorIdOf,
   type HeldTicket,
   isReacquiredPermit,
@@ -51,6 +52,15 @@ const isGranted = ({ state }: HeldTicket): boolean => state !== "asked";
 const isOfAttempt = ({ purpose }: HeldTicket): boolean => purpose === "run" || purpose === "charge";
 
 function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
+  changeClaims(turn, id, sendReports(turn, id, returned));
+}
+
+/** Sends the reports of a return, and returns the tickets and reservations that remain. */
+function sendReports(
+  turn: Turn,
+  id: InvocationId,
+  returned: Return,
+): Pick<Claims, "tickets" | "reservations"> {
   const { selects, ends, outcome, settles } = returned;
   const claims = claimsOf(turn.state, id);
   let closed = claims.reservations.filter((each) => settles?.selects(each));
@@ -64,7 +74,7 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     // Send no correction for a ticket that never started, since the coordinator refunds its units
     // itself.
     const isReturned = held?.state === "granted" && !hasStarted;
-    const settlements = isReturned ? [] : own.flatMap((each) => settlementOf(each, settles?.used));
+    const settlements = isReturned ? [] : settlementsOf(own, settles?.used);
     if (held === undefined && settlements.length === 0) return;
     send(turn, {
       kind: "report-ticket",
@@ -86,13 +96,16 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
   // Some reservations of units have no ticket any more, because it ended when the invocation
   // suspended. Report their actual usage too.
   for (let [each] = closed; each !== undefined; [each] = closed) report(each);
-  changeClaims(turn, id, { tickets, reservations });
+  return { tickets, reservations };
 }
 
-function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): UsageSettlement[] {
-  if (used === "nothing")
-    return [{ grantedMs, reserved, used: reserved.map(([unit]) => [unit, 0]) }];
-  return used.length === 0 ? [] : [{ grantedMs, reserved, used }];
+function settlementsOf(closed: readonly Reservation[], used: Used = []): UsageSettlement[] {
+  if (used !== "nothing" && used.length === 0) return [];
+  return closed.map(({ grantedMs, reserved }) => ({
+    grantedMs,
+    reserved,
+    used: used === "nothing" ? reserved.map(([unit]) => [unit, 0]) : used,
+  }));
 }
 
 /**
@@ -245,7 +258,7 @@ export function returnTicketsOnEnd(turn: Turn, claimant: Claimant, isSuccess: bo
   const { id } = claimant;
   replyToWaitingSends(turn, claimant);
   const { owesStart, awaited, used } = claimsOf(turn.state, id);
-  giveBack(turn, id, {
+  sendReports(turn, id, {
     selects: all,
     ends: all,
     hasStarted: !owesStart && awaited === undefined,

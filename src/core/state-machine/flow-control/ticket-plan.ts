@@ -43,9 +43,11 @@ interface Plan extends TicketCollector {
   readonly claims: Claims;
 }
 
+const ONE_CALL: CostAmounts = [[CALLS_UNIT, 1]];
+
 /** Returns the units that one start reserves: one call, plus its cost. */
 export function chargeOf(cost: CostAmounts): CostAmounts {
-  return addUnits([[CALLS_UNIT, 1]], cost);
+  return cost.length === 0 ? ONE_CALL : addUnits(ONE_CALL, cost);
 }
 
 /**
@@ -71,35 +73,44 @@ export function scopeAndLimitPaths(
  * In data format 5, this returns the whole list. Later formats request one ticket at a time, except
  * that all permits of one limit go together. Otherwise two calls could each get half of that
  * limit's slots, and deadlock.
+ *
+ * @param paths the result of `scopeAndLimitPaths`
  */
 export function planTickets(
   state: PartitionState,
-  collector: TicketCollector,
+  { id, metadata, isFirst }: TicketCollector,
   claims: Claims,
+  paths: readonly string[],
 ): readonly PlannedTicket[] {
-  const plan = { ...collector, state, claims };
-  const paths = scopeAndLimitPaths(state.rules(), plan.metadata);
-  const kept = paths.flatMap((path) => wantKept(plan, path));
-  const runs = paths.flatMap((path) => wantRun(plan, path, kept));
-  const permitPlan = { ...plan, isFirst: false };
-  if (!hasWaitsFeature(state)) {
-    const { flow, target } = plan.metadata;
-    const first = flow?.isScopeFirst === true ? target.scope : undefined;
-    return [...byRoot(kept, first), ...byRoot([...runs, ...wantPermits(permitPlan)], first)];
+  const plan = { id, metadata, isFirst, state, claims };
+  if (!hasWaitsFeature(state)) return planAllTickets(plan, paths);
+  for (const path of paths) {
+    const own = wantKept(plan, path) ?? wantRun(plan, path, []);
+    if (own !== undefined) return [withWaitFields(plan, own, paths)];
   }
-  const own = [...kept, ...runs];
-  const ordered = paths.flatMap((path) => own.filter(({ ticket }) => ticket.path === path));
-  const [next, ...later] = ordered.length > 0 ? ordered : wantPermits(permitPlan);
+  if (claims.permits.length === 0) return [];
+  const [next, ...later] = wantPermits({ ...plan, isFirst: false });
   if (next === undefined) return [];
   const root = limitRootOf(next.ticket.path);
   const together = later.filter((each) => each.permit && limitRootOf(each.ticket.path) === root);
-  return [next, ...together].map((each) => ({
-    ...each,
-    ticket: { ...each.ticket, ...waitFieldsOf(plan, each.ticket, paths) },
-  }));
+  return [next, ...together].map((each) => withWaitFields(plan, each, paths));
 }
 
-function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly string[]) {
+/** Returns all tickets that are missing, in the order of data format 5. */
+function planAllTickets(plan: Plan, paths: readonly string[]): readonly PlannedTicket[] {
+  const kept = paths.flatMap((path) => wantKept(plan, path) ?? []);
+  const runs = paths.flatMap((path) => wantRun(plan, path, kept) ?? []);
+  const permits = wantPermits({ ...plan, isFirst: false });
+  const { flow, target } = plan.metadata;
+  const first = flow?.isScopeFirst === true ? target.scope : undefined;
+  return [...byRoot(kept, first), ...byRoot([...runs, ...permits], first)];
+}
+
+function withWaitFields(
+  plan: Plan,
+  { ticket, purpose, permit }: PlannedTicket,
+  [scoped, limit]: readonly string[],
+): PlannedTicket {
   const { state, id, claims, isFirst } = plan;
   const isYielded = claims.lostLeases !== undefined;
   const isNewInScope = isFirst && !isYielded && ticket.path === scoped;
@@ -107,12 +118,14 @@ function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly stri
     !isFirst && ticket.charge.length > 0 && (claims.isInterrupted || hasCancelSignal(state, id));
   const nextLimit = isNewInScope ? limit : undefined;
   const hidesCost = nextLimit !== undefined && ticket.charge.length === 0;
-  return {
+  const waiting = {
+    ...ticket,
     nextLimit,
     nextCost: hidesCost ? chargeOf(plan.metadata.flow?.cost ?? []) : undefined,
     isYielded: isYielded || undefined,
     mayOverspend: mayOverspend || undefined,
   };
+  return { ticket: waiting, purpose, permit };
 }
 
 /** Whether the journal of an invocation that has run has the cancel signal. */
@@ -138,10 +151,18 @@ function byRoot(
 
 function ticketOf(
   plan: Plan,
-  needs: Pick<Ticket, "path" | "slotLevels" | "charge">,
+  { path, slotLevels, charge }: Pick<Ticket, "path" | "slotLevels" | "charge">,
   priority = plan.metadata.flow?.priority ?? PRIORITIES.usual,
 ): Ticket {
-  return { invocationId: plan.id, number: 0, priority, kind: kindOf(plan), ...needs };
+  return {
+    invocationId: plan.id,
+    number: 0,
+    priority,
+    kind: kindOf(plan),
+    path,
+    slotLevels,
+    charge,
+  };
 }
 
 /**
@@ -165,27 +186,27 @@ export function levelsHeldUntilEnd(rules: readonly PartitionRule[], path: string
   return slotLevels;
 }
 
-function wantKept(plan: Plan, path: string): readonly PlannedTicket[] {
+function wantKept(plan: Plan, path: string): PlannedTicket | undefined {
   const { state, claims } = plan;
-  if (holds(claims, "kept", path)) return [];
-  const slotLevels =
-    levelsHeldUntilEnd(state.rules(), path) & freeLevels(path, claims.tickets, claims.permits);
-  if (slotLevels === 0) return [];
+  const heldLevels = levelsHeldUntilEnd(state.rules(), path);
+  if (heldLevels === 0 || holds(claims, "kept", path)) return undefined;
+  const slotLevels = heldLevels & freeLevels(path, claims.tickets, claims.permits);
+  if (slotLevels === 0) return undefined;
   const ticket = ticketOf(plan, { path, slotLevels, charge: [] });
-  return [{ ticket, purpose: "kept", permit: undefined }];
+  return { ticket, purpose: "kept", permit: undefined };
 }
 
 function wantRun(
   plan: Plan,
   path: string,
   kept: readonly PlannedTicket[],
-): readonly PlannedTicket[] {
+): PlannedTicket | undefined {
   const { claims, metadata } = plan;
-  if (holds(claims, "run", path)) return [];
+  if (holds(claims, "run", path)) return undefined;
   const slotLevels = freeLevels(path, [...claims.tickets, ...kept], claims.permits);
   const charge = claims.owesStart ? chargeOf(metadata.flow?.cost ?? []) : [];
   const ticket = ticketOf(plan, { path, slotLevels, charge });
-  return [{ ticket, purpose: "run", permit: undefined }];
+  return { ticket, purpose: "run", permit: undefined };
 }
 
 /**
@@ -198,6 +219,7 @@ function freeLevels(
   tickets: readonly PlannedTicket[],
   permits: readonly Permit[],
 ): number {
+  if (tickets.length + permits.length === 0) return ALL_LEVEL_BITS;
   const taken = [
     ...tickets
       .filter(({ purpose }) => purpose !== "placeholder")

@@ -159,12 +159,12 @@ export function requestNextTicketOrStart(
 function reservationsOf({ claims, held }: Found, grantedMs: number): readonly Reservation[] {
   const { number, path, charge } = held.ticket;
   if (charge.length === 0) return [];
-  const granted = { number, path, grantedMs };
-  if (held.purpose !== "charge") return [{ ...granted, permit: held.permit, reserved: charge }];
+  if (held.purpose !== "charge")
+    return [{ number, path, grantedMs, permit: held.permit, reserved: charge }];
   const isPaid = (name: string) => claims.reservations.some(({ permit }) => permit === name);
   return claims.permits
     .filter((each) => each.path === path && each.completionId === undefined && !isPaid(each.name))
-    .map(({ name, cost }) => ({ ...granted, permit: name, reserved: chargeOf(cost) }));
+    .map(({ name, cost }) => ({ number, path, grantedMs, permit: name, reserved: chargeOf(cost) }));
 }
 
 function takeRefusal(turn: Turn, found: Found, refusal: TicketMessageOf<"refuse-ticket">): void {

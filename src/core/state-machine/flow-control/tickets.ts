@@ -356,12 +356,20 @@ export function hasLevelBit(levels: number, depth: number): boolean {
 
 const partitionKey = new Uint8Array(8);
 const NO_UUID = new Uint8Array(16);
+const COORDINATOR_IDS_MAX = 10_000;
+/** Caches the coordinator's id for each path, which every ticket needs twice. */
+const coordinatorIds = new Map<string, InvocationId>();
 
 /**
  * Returns an id that routes messages to a limit's coordinator. The coordinator is the partition
  * that would own a scope with the same name as the limit.
  */
 export function coordinatorIdOf(path: string): InvocationId {
+  const known = coordinatorIds.get(path);
+  if (known !== undefined) return known;
   writeKeyedPartitionKey(limitRootOf(path), partitionKey);
-  return invocationIdFromParts(partitionKey, NO_UUID);
+  const id = invocationIdFromParts(partitionKey, NO_UUID);
+  if (coordinatorIds.size >= COORDINATOR_IDS_MAX) coordinatorIds.clear();
+  coordinatorIds.set(path, id);
+  return id;
 }

@@ -7,10 +7,15 @@ export function unitCountOf(units: CostAmounts, unit: string): number {
 
 /** Adds or subtracts units. Units that reach zero are left out. */
 export function addUnits(units: CostAmounts, added: CostAmounts, sign: 1 | -1 = 1): CostAmounts {
-  const sums = new Map(units);
-  for (const [unit, count] of added)
-    sums.set(unit, clampUnitCount((sums.get(unit) ?? 0) + sign * count));
-  return [...sums].filter(([, count]) => count > 0);
+  const sums = units.slice();
+  for (const [unit, count] of added) {
+    const at = sums.findIndex(([name]) => name === unit);
+    sums[at < 0 ? sums.length : at] = [
+      unit,
+      clampUnitCount(unitCountOf(sums, unit) + sign * count),
+    ];
+  }
+  return sums.filter(([, count]) => count > 0);
 }
 
 /** Clamps a count to the range that can be stored, whatever handlers report. */

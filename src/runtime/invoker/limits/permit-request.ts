@@ -22,6 +22,8 @@ const PERMIT_LENGTH_MAX = 200;
 const ACQUIRE_EXAMPLE =
   '{"limit": "openai/acme", "cost": {"tokens": 4000}, "priority": 3, "max_wait": "30s"}';
 const RELEASE_EXAMPLE = '{"permit": "...", "used": {"tokens": 1200}}';
+const ACQUIRE_MEMBERS = ["limit", "cost", "priority", "max_wait", "free_on_backoff"];
+const RELEASE_MEMBERS = ["permit", "used"];
 const decoder = new TextDecoder();
 
 export interface ParsedPermitRequest {
@@ -68,9 +70,8 @@ function findCallProblem(request: CallRequest, mode: PermitCallKind): string | u
 }
 
 function readAcquire(members: Members | undefined): PermitRequest | string {
-  const { limit, cost, priority, max_wait: maxWait, ...rest } = members ?? {};
-  const { free_on_backoff: frees, ...others } = rest;
-  if (typeof limit !== "string" || Object.keys(others).length > 0) {
+  const { limit, cost, priority, max_wait: maxWait, free_on_backoff: frees } = members ?? {};
+  if (typeof limit !== "string" || hasOtherMembers(members, ACQUIRE_MEMBERS)) {
     return `send JSON like ${ACQUIRE_EXAMPLE}, where only "limit" is required`;
   }
   const named = readLimit(limit);
@@ -83,13 +84,13 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
   const maxWaitMs = readMaxWait(maxWait);
   if (typeof maxWaitMs === "string") return maxWaitMs;
   if (typeof (frees ?? false) !== "boolean") return '"free_on_backoff" must be true or false';
-  const options = { maxWaitMs, freesOnBackOff: frees === true || undefined };
   return {
     kind: "acquire",
     limit: named.path,
     cost: units,
     priority: requested?.value,
-    ...options,
+    maxWaitMs,
+    freesOnBackOff: frees === true || undefined,
   };
 }
 
@@ -129,11 +130,11 @@ interface WrongRelease {
 }
 
 function readRelease(members: Members | undefined): PermitRequest | WrongRelease | string {
-  const { permit, used, ...others } = members ?? {};
+  const { permit, used } = members ?? {};
   const isPermit = typeof permit === "string" && permit.length <= PERMIT_LENGTH_MAX;
   const form = `send JSON like ${RELEASE_EXAMPLE}, with the permit that acquire has returned`;
   if (!isPermit) return form;
-  const hasOthers = Object.keys(others).length > 0;
+  const hasOthers = hasOtherMembers(members, RELEASE_MEMBERS);
   const units = hasOthers ? form : readUnits("used", isObject(used) ? roundedUp(used) : used);
   if (typeof units === "string") return { permit, problem: units };
   return { kind: "release", permit, used: units };
@@ -170,6 +171,10 @@ function membersOf(parameter: Uint8Array): Members | undefined {
   } catch {
     return undefined;
   }
+}
+
+function hasOtherMembers(members: Members | undefined, known: readonly string[]): boolean {
+  return Object.keys(members ?? {}).some((name) => !known.includes(name));
 }
 
 function isObject(value: unknown): value is Members {

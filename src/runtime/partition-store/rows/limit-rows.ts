@@ -18,6 +18,7 @@ import type {
   LimitTables,
   QueuedTicket,
   ResidentLimitRows,
+  ShortLivedLimitRows,
 } from "#core/state-machine/flow-control/limit-tables";
 import { type Claims, limitRootOf } from "#core/state-machine/flow-control/tickets";
 import { CacheMissSignal } from "../cache/miss.ts";
@@ -116,6 +117,19 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
   }
 }
 
+/** Rows that last at most as long as an invocation, and so often end before the next flush. */
+class ShortLivedRows<V extends object> extends CachedRows<V> implements ShortLivedLimitRows<V> {
+  create(name: string, value: V): void {
+    this.table.markAbsent(name);
+    this.table.put(name, value);
+  }
+
+  override set(name: string, value: V | undefined): void {
+    super.set(name, value);
+    if (value === undefined) this.table.release(name);
+  }
+}
+
 /**
  * The flow control tables: the requests (tickets), queues and usage of the limits that this
  * partition coordinates, and the flow control state (claims) of its own invocations. Memory grows
@@ -123,8 +137,8 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
  */
 export class LimitRows implements LimitTables {
   readonly order = new FairQueueIndex();
-  readonly claims: CachedRows<Claims>;
-  readonly tickets: CachedRows<CoordinatorTicket>;
+  readonly claims: ShortLivedRows<Claims>;
+  readonly tickets: ShortLivedRows<CoordinatorTicket>;
   readonly queued: CachedRows<QueuedTicket>;
   readonly meters: CachedRows<Meter>;
   readonly nodes: ResidentLimitRows<FairQueueNode>;
@@ -138,8 +152,8 @@ export class LimitRows implements LimitTables {
     isLocal: (id: InvocationId) => boolean,
   ) {
     const readAhead = (name: string) => this.#readAhead(limitRootOf(name));
-    this.claims = new CachedRows(LIMIT_CLAIMS_LAYOUT as RowLayout<string, Claims>, context);
-    this.tickets = new CachedRows(LIMIT_TICKET_LAYOUT, context);
+    this.claims = new ShortLivedRows(LIMIT_CLAIMS_LAYOUT as RowLayout<string, Claims>, context);
+    this.tickets = new ShortLivedRows(LIMIT_TICKET_LAYOUT, context);
     this.queued = new CachedRows(QUEUED_TICKET_LAYOUT, context, readAhead);
     this.meters = new CachedRows(LIMIT_METER_LAYOUT, context, readAhead);
     const { order } = this;

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import type { Command } from "#core/state-machine/index";
-import { TestPartition } from "#fixtures/partition";
+import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
+import { effectsOf, TestPartition } from "#fixtures/partition";
 import { END, invoke, local, objectTarget, output, PIN } from "#fixtures/partition-commands";
 import { prefetchRowsForCommands } from "#runtime/partition/read-ahead";
 
@@ -30,6 +31,23 @@ test("calls that end pass their keys on without a further read", async () => {
 
   expect(partition.misses).toBe(0);
   for (const key of KEYS) expect(await partition.status(local(`${key} second`))).toBe("invoked");
+});
+
+test("a coordinator applies the reports of many tickets without a further read", async () => {
+  const world = await LimitPartitions.open([limitRule("model", { concurrency: 100 })]);
+  for (const key of KEYS) await world.call(key, { limit: "model" });
+  await world.home.flush();
+  world.isCutOff = true;
+  for (const key of KEYS) await world.attempt(key, PIN, output(), END);
+  const items = effectsOf(world.effects, "enqueue-outbox").slice(KEYS.length);
+  const delivery = { kind: "deliver", producer: 1, items } as const;
+  const home = await world.home.crash();
+  expect(home.store.flow.slotsInUse("model")).toBe(KEYS.length);
+
+  await prefetchRowsForCommands([delivery], home.store);
+  await home.apply(delivery);
+
+  expect([home.misses, home.store.flow.slotsInUse("model")]).toEqual([0, 0]);
 });
 
 test("reading ahead changes no result, also for calls that have ended or are unknown", async () => {

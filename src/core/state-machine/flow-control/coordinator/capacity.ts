@@ -1,12 +1,7 @@
 /** Checks whether a ticket fits its levels, and takes and frees their slots and units. */
 import type { Turn } from "../../turn.ts";
 import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
-import {
-  blockRowName,
-  type CoordinatorTicket,
-  type LevelBlock,
-  ticketName,
-} from "../limit-tables.ts";
+import { blockRowName, type CoordinatorTicket, type LevelBlock } from "../limit-tables.ts";
 import { hasLevelBit, type Ticket, type TicketMessageOf } from "../tickets.ts";
 import { hasWaitsFeature } from "../wait-rule.ts";
 import { backOffAfterError, backOffAfterProbe } from "./back-off.ts";
@@ -46,7 +41,7 @@ export function meterReadingOf(
  */
 export function findCapacityBlock(
   turn: Pick<Turn, "state" | "nowMs">,
-  { slotLevels, charge, mayOverspend }: Ticket,
+  { slotLevels, charge, mayOverspend }: Pick<Ticket, "slotLevels" | "charge" | "mayOverspend">,
   levels: readonly LimitLevel[],
 ): LevelBlock | undefined {
   for (const level of levels.toReversed()) {
@@ -135,10 +130,6 @@ export function applyReportToCapacity(
     if (meter !== before.meter)
       limits.meters.set(path, isMeterIdle(meter, turn.nowMs) ? undefined : meter);
   }
-  if (granted === undefined) return;
-  const probeLevels = report.outcome === undefined ? granted.probeLevels : 0;
-  const row = report.ends ? undefined : { ...granted, pendingLevels: 0, probeLevels };
-  limits.tickets.set(ticketName(report), row);
 }
 
 function afterStart(

@@ -73,12 +73,12 @@ export function applyTicketRequest(turn: Turn, request: TicketMessageOf<"ask-tic
   }
   const root = limitRootOf(ticket.path);
   if (isForced || (order.waitingAt(root) === 0 && !findObstacle(turn, ticket, levels))) {
-    tickets.set(name, takeCapacity(turn, ticket, levels));
+    tickets.create(name, takeCapacity(turn, ticket, levels));
     sendGrant(turn, ticket, turn.nowMs);
     return;
   }
   const position = enqueue(turn, ticket, turn.nowMs);
-  tickets.set(name, {
+  tickets.create(name, {
     ticket,
     place: position,
     sinceMs: turn.nowMs,
@@ -130,7 +130,12 @@ export function applyTicketReport(turn: Turn, report: TicketMessageOf<"report-ti
     dequeue(turn, row.place, "removed");
     tickets.set(name, undefined);
   }
-  applyReportToCapacity(turn, report, row?.place === undefined ? row : undefined);
+  const granted = row?.place === undefined ? row : undefined;
+  applyReportToCapacity(turn, report, granted);
+  if (granted !== undefined) {
+    const probeLevels = report.outcome === undefined ? granted.probeLevels : 0;
+    tickets.set(name, report.ends ? undefined : { ...granted, pendingLevels: 0, probeLevels });
+  }
   unblockPath(turn, report.path);
 }
 

@@ -36,9 +36,10 @@ export function findObstacle(
   levels: readonly LimitLevel[],
 ): LevelBlock | undefined {
   if (!hasWaitsFeature(turn.state)) return findCapacityBlock(turn, ticket, levels);
+  const { slotLevels, charge } = ticket;
   return (
     findBudgetBlock(turn, ticket, levels) ??
-    findCapacityBlock(turn, { ...ticket, mayOverspend: true }, levels) ??
+    findCapacityBlock(turn, { slotLevels, charge, mayOverspend: true }, levels) ??
     findPlaceholderBlock(turn, ticket, levels)
   );
 }

@@ -37,6 +37,7 @@ export function prefetchNextGrants({ limits }: PartitionState, roots: ReadonlySe
   limits.meters.expect(upcoming.flatMap(({ paths }) => paths));
 }
 
+/** Prefetches the rows for a delivery. A replica calls this only after a cache miss. */
 export function prefetchTicketRows(
   state: PartitionState,
   items: readonly { readonly message: OutboxMessage }[],
