@@ -50,8 +50,8 @@ export class LimitPreemption implements Deadline {
   }
 
   /**
-   * Stops polling an invocation whose attempt is over. If it stayed until the next poll, the garbage
-   * collector would have to copy all that it refers to.
+   * Stops polling an invocation whose attempt is over. If it stayed until the next poll, the
+   * garbage collector would have to copy all that it refers to.
    */
   unwatch(active: ActiveInvocation): void {
     const { invocationId } = active;

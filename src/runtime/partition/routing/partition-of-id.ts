@@ -1,7 +1,7 @@
 import type { PartitionTable } from "#cluster";
 import { type InvocationId, partitionKeyHigh32, partitionKeyLow32 } from "#core/model/index";
 
-/** Returns the partition that owns an invocation. Every message between partitions needs it twice. */
+/** Returns the partition that owns an invocation. Each message between partitions needs it. */
 export function partitionOfId(table: PartitionTable, id: InvocationId): number {
   const high = partitionKeyHigh32(id);
   // The lower half of the key is slow to decode, and matters only at the edge of a partition.
