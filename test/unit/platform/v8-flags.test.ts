@@ -26,6 +26,7 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--heap-growing-percent=100",
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
+    "--no-memory-reducer-favors-memory",
   ];
   const [more] = tagsOf("tell()", tuned);
 
