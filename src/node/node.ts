@@ -242,7 +242,7 @@ class StetNode {
     const node = await openFeatures(parts, (feature) => this.#connect(feature, host));
     this.#audit = node.audit;
     this.#metricsAuthorizer = openAuthorizer(node, "admin");
-    const ingress = openIngress(node);
+    const ingress = openIngress(node, () => this.#ports.ingressUrl ?? this.#ingressUrl);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
     // Open the ingress before the admin API, but wait only briefly for it, since the ingress waits
     // for the election of leaders.

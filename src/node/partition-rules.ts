@@ -23,6 +23,7 @@ import {
 } from "#runtime/schema/index";
 import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import { findIneffectiveMetadata } from "#runtime/schema/metadata-warnings";
+import { toolCatalogueOf } from "#runtime/schema/tools";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 
 interface RuleContext {
@@ -110,11 +111,12 @@ export function findInvalidFlowMetadata(
 
 /** Returns a finding for each service with `stet.*` metadata that has no effect. */
 export function ineffectiveMetadataFindings(schema: SchemaSnapshot): readonly ConditionFinding[] {
-  return byService(
-    servingRevisions(schema).flatMap((revision) =>
+  return byService([
+    ...servingRevisions(schema).flatMap((revision) =>
       findIneffectiveMetadata(revision).map((text) => ({ service: revision.service.name, text })),
     ),
-  );
+    ...toolCatalogueOf(schema.document).problems,
+  ]);
 }
 
 /**

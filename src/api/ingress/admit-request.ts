@@ -20,6 +20,7 @@ import type { IngressRequest } from "./http/ingress-request.ts";
 /** The operation that a request needs permission for, and the function that handles the request. */
 interface GuardedRoute {
   readonly operation: Operation;
+  readonly audiences?: RequestCredentials["audiences"];
   /** Handles the request, in an environment that enforces the token's access restrictions. */
   answer(environment: RouteEnvironment): RouteResponseOrPromise;
 }
@@ -33,13 +34,13 @@ export function admitRequest(
   request: IngressRequest,
   authorizer: Authorizer,
   environment: RouteEnvironment,
-  { operation, answer }: GuardedRoute,
+  { operation, audiences, answer }: GuardedRoute,
 ): RouteResponseOrPromise {
   const { exchange } = request;
   if (operation === INGRESS_OPERATIONS.serve && hasDialInSecret(exchange, environment)) {
     return answer(environment);
   }
-  const credentials = { ...credentialsOf(exchange, operation), target: request.path };
+  const credentials = { ...credentialsOf(exchange, operation), target: request.path, audiences };
   const goOn = (identity: Identity): RouteResponseOrPromise => {
     request.pass = {
       identity,

@@ -13,6 +13,7 @@ import { ingressErrorResponse } from "./http/responses.ts";
 import type { HttpRoute } from "./http/restate-routes.ts";
 import { retryWithLatestRegistry } from "./latest-registry.ts";
 import { answerLink, isLinkRequest } from "./links/answer-link.ts";
+import { isMcpPath } from "./mcp/mcp-path.ts";
 
 /**
  * Handles a request in the protocol that its content type names. The request's operation is
@@ -25,6 +26,9 @@ export function answerRequest(
   environment: RouteEnvironment,
 ): RouteResponseOrPromise {
   if (isLinkRequest(request)) return answerLink(request, environment);
+  if (isMcpPath(request.segments, environment)) {
+    return import("./mcp/answer-mcp.ts").then(({ answerMcp }) => answerMcp(request, environment));
+  }
   const format = grpcFormatOf(findHeader(request.exchange.headers, "content-type"));
   if (format === undefined) {
     const route = findHttpRoute(request.segments, environment.handlers);

@@ -89,6 +89,7 @@ export interface IngressOptions {
   /** The protobuf contracts of the services. */
   readonly contracts?: ContractSource;
   readonly links?: RouteEnvironment["links"];
+  readonly mcp?: RouteEnvironment["mcp"];
   readonly objects?: RouteEnvironment["objects"];
   readonly budgets?: RouteEnvironment["budgets"];
   /** Flow-control features. Each is enabled by default. */
@@ -354,6 +355,7 @@ function requestHandlerOf(
       changeFeed: options.changeFeed,
       contracts: options.contracts,
       links: options.links,
+      mcp: options.mcp,
       objects: options.objects,
       budgets: options.budgets,
       authorizer: options.authorizer,

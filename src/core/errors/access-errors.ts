@@ -70,7 +70,13 @@ export const ACCESS_ERRORS = defineErrors({
     meaning: "The identity provider issued the token for another service than this cluster",
     advice:
       "Ask the provider for a token with an audience that the message names, or add the audience " +
-      "of the token to audiences of the provider in the configuration",
+      "of the token to audiences of the provider in the configuration. MCP tools take only " +
+      "tokens for their own address, which follows from ingress.advertised-address",
+  },
+  ORIGIN_REFUSED: {
+    status: 403,
+    meaning: "The request for MCP tools comes from a web page whose origin is not allowed",
+    advice: "If you trust the page, add its origin to ingress.mcp-origins",
   },
   ISSUER_UNKNOWN: {
     status: 401,

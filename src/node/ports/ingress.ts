@@ -1,4 +1,5 @@
 import { Ingress, type IngressStreamOptions } from "#api/ingress/index";
+import { toolCatalogueOf } from "#runtime/schema/tools";
 import type { Authorizer } from "#security/auth/authorizer";
 import { openDialInService } from "../deployments/dial-in-service.ts";
 import { openAuthorizer } from "../features/access.ts";
@@ -7,8 +8,12 @@ import type { NodeWithFeatures } from "../node.ts";
 import { scopeFeatureFlags } from "../settings.ts";
 import { portTls } from "./port-tls.ts";
 
-/** Creates the ingress, which serves the calls of clients. */
-export function openIngress(parts: NodeWithFeatures): Ingress {
+/**
+ * Creates the ingress, which serves the calls of clients.
+ *
+ * @param ingressUrl returns the address at which clients reach it
+ */
+export function openIngress(parts: NodeWithFeatures, ingressUrl: () => string): Ingress {
   const { world, logger, configuration, metrics, conditions, host, registry, cluster } = parts;
   const { keys, deployments, contracts, access, audit, changeFeed } = parts;
   const { ingress } = configuration;
@@ -46,6 +51,14 @@ export function openIngress(parts: NodeWithFeatures): Ingress {
     ),
     contracts: contracts.registry,
     links: { ...parts.links.forIngress, audit: audit.log },
+    mcp: {
+      tools: () => toolCatalogueOf(registry.view().document).tools,
+      keys: parts.signingKeys,
+      scheduler: world.scheduler,
+      origins: ingress.mcpOrigins,
+      issuers: [...new Set(configuration.identityProviders.map(({ issuer }) => issuer))],
+      ingressUrl: () => ingressUrl().replace(/\/$/, ""),
+    },
     objects: {
       lists: parts.objects.lists,
       isPublic: (name) => registry.view().latestRevision(name)?.service.options.public !== false,

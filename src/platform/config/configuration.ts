@@ -39,6 +39,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1, memoryBytes
       requiresTls: values.ingress["require-tls"],
       requiresToken: values.ingress["require-token"] === true,
       isMeantOpen: values.ingress["require-token"] === false,
+      mcpOrigins: values.ingress["mcp-origins"] ?? [],
       http2Server: values.ingress.transport,
       dialInSecret: values.ingress["dial-in-secret"],
       dialsInFromLoopback: values.ingress["dial-in-from-loopback"],

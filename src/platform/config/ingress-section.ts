@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { kafkaClustersSetting } from "./kafka-clusters-leaf.ts";
-import { byteSize, choice, duration, integer, text, toggle } from "./leaf.ts";
+import { byteSize, choice, duration, integer, originList, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimitSetting, requireTlsSetting } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
 
@@ -35,6 +35,13 @@ export const ingressSection = z
         "Refuses calls, over HTTP and gRPC, without a token that allows them: see " +
           "`stet access create`. Health checks stay open. Unset: calls need no token, and a " +
           "node whose admin API needs one reports INGRESS_OPEN; false says that this is intended.",
+      ),
+    "mcp-origins": originList()
+      .optional()
+      .describe(
+        "The origins of the web pages that may use MCP tools, such as https://app.example.com. " +
+          "The node refuses a request to /stet.mcp with any other Origin header, with status " +
+          "403. Clients outside browsers send none.",
       ),
     "request-size-limit": byteSize()
       .optional()

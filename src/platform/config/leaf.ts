@@ -156,6 +156,17 @@ export function textList(what = "addresses"): SettingCodec<readonly string[]> {
   );
 }
 
+/** A list of origins, written as browsers send them. */
+export function originList(): SettingCodec<readonly string[]> {
+  const texts = textList();
+  return settingCodec("a list of origins, or a text with commas between them", (value) => {
+    const origins = texts.parse(value);
+    const wrong = origins.find((each) => !/^[a-z][a-z\d+.-]*:\/\/[a-z\d.:_[\]-]+$/.test(each));
+    if (wrong === undefined) return origins;
+    throw new ValueError("an origin in lower case and without a path: https://example.com", wrong);
+  });
+}
+
 /** A table of texts, such as headers. */
 export function textMap(): SettingCodec<Readonly<Record<string, string>>> {
   return settingCodec("a table of names and texts", (value) => {

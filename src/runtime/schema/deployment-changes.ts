@@ -19,6 +19,7 @@ import {
   withDeployment,
 } from "./schema-document.ts";
 import { SCOPE_METADATA } from "./scope-rule.ts";
+import { requireValidTools } from "./tools.ts";
 
 /** The result of discovering a deployment, already parsed and negotiated. */
 export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"> {
@@ -150,10 +151,13 @@ export function registerDeployment(
   if (requested === undefined) {
     const superseded = supersedeReleases(document, deployment);
     if (present !== undefined) requireNotInRelease(superseded, present);
-    return { ...withRegistered(superseded, deployment), outcome };
+    const registered = withRegistered(superseded, deployment);
+    requireValidTools(registered.document, deployment);
+    return { ...registered, outcome };
   }
   const { fingerprint } = context;
   const started = startRelease(document, deployment, { requested, fingerprint, isBreakingAllowed });
+  requireValidTools(started, deployment);
   return { document: started, deployment: requireDeployment(started, deployment.id), outcome };
 }
 
@@ -220,6 +224,7 @@ export function updateDeployment(
     // Check again with the new services: an added one may be part of a running gradual release,
     // which would make this its old deployment.
     requireNotInRelease(withDeployment(document, deployment), deployment);
+    requireValidTools(withDeployment(document, deployment), deployment);
   }
   return withRegistered(document, deployment);
 }

@@ -9,6 +9,7 @@ import { RULES_METADATA } from "#core/model/flow/declared-rules";
 import { FLOW_METADATA, flowForCallWithoutInput } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
+import { TOOL_METADATA, TOOL_ONCE_METADATA } from "#core/model/tools";
 import { suggestKey } from "#platform/config/suggestion";
 import type { ServiceRevision } from "./latest-services.ts";
 import { printLimitTemplate } from "./limit-rules.ts";
@@ -23,6 +24,8 @@ export const KNOWN_METADATA_NAMES: readonly string[] = [
   SCOPE_METADATA,
   RULES_METADATA,
   ABOUT_METADATA,
+  TOOL_METADATA,
+  TOOL_ONCE_METADATA,
 ];
 /**
  * Matches `stet.*` names, including those with the wrong case or another separator than the dot.
@@ -37,6 +40,8 @@ const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^ind(?:ex|ic)/, OBJECT_METADATA.index],
   [/^usage/, "stet.used"],
   [/^prio/, "stet.priority"],
+  [/once$/, TOOL_ONCE_METADATA],
+  [/^mcp/, TOOL_METADATA],
 ];
 /** The conventional `stet.group` value for a call group that is meant to contain all calls. */
 const ALL_KEYS = "all";

@@ -12,6 +12,7 @@ import type { FlowRule, RuleDocument } from "./rule-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { findServiceMetadataProblems } from "./service-flow.ts";
 import { describeDeclaredRules } from "./service-rules.ts";
+import { toolCatalogueOf } from "./tools.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
 
 const WARNINGS_MAX = 50;
@@ -69,6 +70,9 @@ export class ServiceMetadataReports {
       ...findServiceMetadataProblems(service),
       ...findContractMismatches(service, this.#snapshot.contracts?.get(service.name)),
       ...findIneffectiveMetadata(revision),
+      ...toolCatalogueOf(this.#snapshot.document)
+        .problems.filter((problem) => problem.service === service.name)
+        .map(({ text }) => text),
       ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
       ...findAmbiguousTemplateFields(service),
     ];

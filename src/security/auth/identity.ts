@@ -16,6 +16,11 @@ export interface RequestCredentials {
    */
   readonly target?: string | undefined;
   readonly requestId?: string | undefined;
+  /**
+   * If set, a token of an identity provider has to be for one of these, instead of the audiences
+   * in the provider's settings. Such a token then works on no other route.
+   */
+  readonly audiences?: readonly string[] | undefined;
 }
 
 /** A caller and its permissions. */

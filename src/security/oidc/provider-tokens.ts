@@ -3,7 +3,7 @@ import type { Clock } from "#base/clock";
 import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { Authenticator, VerifiedIdentity } from "#security/auth/identity";
-import { isForAudience, isFromIssuer } from "./audience.ts";
+import { type AudienceSettings, isForAudience, isFromIssuer } from "./audience.ts";
 import { truncateUntrustedText } from "./claims.ts";
 import type { IdentityProvider } from "./identity-provider.ts";
 import { claimsGiveAnyRole, personOf } from "./person.ts";
@@ -39,30 +39,36 @@ export function providerTokenAuthenticator(
    */
   const verified = new Map<string, Verified>();
 
-  const verify = async (token: string, header: string): Promise<VerifiedIdentity> => {
-    const provider = findProvider(providers, token);
-    const claims = await provider.verify(token);
+  const verify = async (
+    token: string,
+    key: string,
+    audience: AudienceSettings | undefined,
+  ): Promise<VerifiedIdentity> => {
+    const provider = findProvider(providers, token, audience);
+    const claims = await provider.verify(token, audience);
     const person = personOf(claims, provider.settings);
     const expiresAtMs = Math.floor(Number(claims.exp) * 1_000);
     const secret = new Secret(token);
     const identity: VerifiedIdentity = { ...person, proof: "provider", expiresAtMs, secret };
-    if (header.length > KEPT_LENGTH_MAX) return identity;
+    if (key.length > KEPT_LENGTH_MAX) return identity;
     if (verified.size >= VERIFIED_MAX) verified.delete(verified.keys().next().value ?? "");
-    verified.set(header, { identity, provider, keys: provider.presentKeys() });
+    verified.set(key, { identity, provider, keys: provider.presentKeys() });
     return identity;
   };
 
   return {
-    identify({ headers: { authorization: header = "" } }) {
-      const known = verified.get(header);
+    identify({ headers: { authorization: header = "" }, audiences }) {
+      // No header has a line break, so a token that was verified for other audiences is not found.
+      const key = audiences === undefined ? header : `${header}\n${audiences}`;
+      const known = verified.get(key);
       if (known !== undefined) {
         const { identity, provider, keys } = known;
         if (keys === provider.presentKeys() && clock.nowMs() < identity.expiresAtMs)
           return identity;
-        verified.delete(header);
+        verified.delete(key);
       }
       const token = JWT.exec(header)?.[1];
-      return token === undefined ? undefined : verify(token, header);
+      return token === undefined ? undefined : verify(token, key, audiences && { audiences });
     },
   };
 }
@@ -97,10 +103,10 @@ export function findProviderToken(
  * Finds the provider of a token. Several providers may share an issuer, for example one for users
  * and one for programs.
  */
-function findProvider(providers: readonly IdentityProvider[], token: string): IdentityProvider {
+function findProvider(providers: readonly IdentityProvider[], token: string, audience: AudienceSettings | undefined): IdentityProvider {
   const claims = claimsOf(token);
   const named = providers.filter(({ settings }) => isFromIssuer(claims, settings.issuer));
-  const meant = named.filter(({ settings }) => isForAudience(claims, settings));
+  const meant = named.filter(({ settings }) => isForAudience(claims, audience ?? settings));
   const found =
     meant.find(({ settings }) => claimsGiveAnyRole(claims, settings)) ?? meant[0] ?? named[0];
   if (found !== undefined) return found;

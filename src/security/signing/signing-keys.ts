@@ -28,8 +28,8 @@ interface Keys {
   /** The key that signs the tokens that expire. A rotation replaces it. */
   readonly shared: Secret;
   /**
-   * The key that signs the URL paths through which handlers' steps write to streams. It is never
-   * rotated, since that would invalidate the paths that running steps need to finish.
+   * The key that signs the URL paths through which handlers' steps write to streams, and the
+   * handles of tool calls. It is never rotated, since running calls need these to finish.
    */
   readonly steps: Secret;
 }
@@ -145,6 +145,20 @@ export class SigningKeys {
     // A read in progress may have begun before the rotation, so start another read after it.
     const read = this.#refreshing?.then(() => this.#refresh()) ?? this.#refresh();
     return read.then(() => this.#check(token));
+  }
+
+  /**
+   * Returns a function that signs any text with the key that is never rotated. The prefix keeps its
+   * signatures apart from those of tokens.
+   *
+   * @throws ServerError `KEYS_UNKNOWN`
+   */
+  async textSigner(): Promise<(text: string) => string> {
+    if (this.#keys === undefined) await this.#refresh();
+    const keys = this.#keys;
+    if (keys !== undefined) return (text) => signatureOf(keys, 0, `text ${text}`);
+    const advice = 'Try again in a moment, or after "stet cluster finish-upgrade"';
+    throw new ServerError("KEYS_UNKNOWN", `The cluster has no signing key yet. ${advice}`);
   }
 
   close(): void {

@@ -1,5 +1,6 @@
 import { table } from "./markdown.ts";
 import { printSource, type Source } from "./maximum-values.ts";
+import { TOOLS } from "./tool-maximums.ts";
 
 const INTRODUCTION = `# Maximum sizes and counts
 
@@ -587,6 +588,7 @@ export function maximumsPage(): string {
     print("Streams", STREAMS),
     print("State that expires", EXPIRY),
     print("Lists of objects", OBJECT_LISTS),
+    print("MCP tools", TOOLS),
     print("Backups", BACKUPS),
     print("Admin API", ADMIN),
   ].join("\n\n");

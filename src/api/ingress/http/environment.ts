@@ -1,6 +1,6 @@
 import type { ContractRegistry } from "#api/contracts/index";
 import type { ByteBudget } from "#async/byte-budget";
-import type { Clock } from "#base/clock";
+import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
 import type { ServerError } from "#core/errors/index";
@@ -14,6 +14,7 @@ import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ObjectLister } from "#runtime/objects/object-lists";
 import type { AdmissionControl, PartitionClient } from "#runtime/partition/index";
 import type { LinkStatus, LinkStatusRequest } from "#runtime/partition/inspection/link-query";
+import type { RegisteredTool } from "#runtime/schema/tools";
 import type { RecordGatePartitions } from "#runtime/submit/record-gate";
 import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
@@ -76,6 +77,19 @@ export interface SignedLinkServices {
   pause(durationMs: number): Promise<void>;
 }
 
+/** Dependencies and settings of the MCP route, apart from those of all calls. */
+export interface McpServices {
+  tools(): ReadonlyMap<string, RegisteredTool>;
+  readonly keys: Pick<SigningKeys, "textSigner">;
+  readonly scheduler: Scheduler;
+  /** The origins of the web pages that may use tools. */
+  readonly origins: readonly string[];
+  /** The issuers of the node's identity providers. */
+  readonly issuers: readonly string[];
+  /** Returns the address at which clients reach the ingress, without a trailing slash. */
+  ingressUrl(): string;
+}
+
 /**
  * The dependencies and settings that the ingress passes to every route. For a request with a
  * restricted token, `partitions` and `limits` are specific to that token.
@@ -107,6 +121,7 @@ export interface RouteEnvironment {
   /** The protobuf contracts that users have registered for their services. */
   readonly contracts: ContractSource | undefined;
   readonly links?: SignedLinkServices | undefined;
+  readonly mcp?: McpServices | undefined;
   readonly objects?:
     | { readonly lists: Pick<ObjectLister, "list">; isPublic(service: string): boolean }
     | undefined;

@@ -114,7 +114,7 @@ function ingressPathOf({ path, query }: IngressRequest): string {
  * Returns the flow-control limit key. The header wins over the query parameter, even if the header
  * is empty.
  */
-function limitKeyOf({ exchange, query }: IngressRequest): string | undefined {
+export function limitKeyOf({ exchange, query }: IngressRequest): string | undefined {
   return (
     findAsciiHeader(exchange.headers, "x-restate-limit-key") ??
     findQueryParameter(query, "limit-key")

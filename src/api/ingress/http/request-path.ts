@@ -1,3 +1,4 @@
+import { MCP_SERVICE } from "#core/model/tools";
 import { badPath, IngressError } from "#runtime/submit/ingress-error";
 
 /** Path and query of a request, normalised. */
@@ -9,7 +10,7 @@ export interface RequestPath {
   readonly path: string;
   /** The query string without the question mark, or undefined if the request has no query. */
   readonly query: string | undefined;
-  /** The 2 to 7 segments of `path`, split at its slashes. */
+  /** The 2 to 7 segments of `path`, split at its slashes. The MCP route may have only one. */
   readonly segments: readonly string[];
 }
 
@@ -36,7 +37,8 @@ export function parseRequestPath(target: string): RequestPath {
   const query = pathEnd === end ? undefined : text.slice(pathEnd + 1, end);
   const segments = segmentsOf(path);
   const slashes = segments.length;
-  if (slashes < SLASHES_MIN || slashes > SLASHES_MAX) throw badPath(path);
+  const isShort = slashes < SLASHES_MIN && segments[0] !== MCP_SERVICE;
+  if (isShort || slashes > SLASHES_MAX) throw badPath(path);
   return { path, query, segments };
 }
 

@@ -1,0 +1,93 @@
+/** Words the outcome of a tool call for a model. */
+import { isUtf8 } from "node:buffer";
+import { isJson, JsonText } from "#base/json-text";
+import { shortenText } from "#core/model/encoding/shorten-text";
+import type { InvocationId, InvocationResult, InvocationTarget } from "#core/model/index";
+import { WAIT_TOOL } from "#core/model/tools";
+import { retryAfterHeader } from "#runtime/submit/flow-refusal";
+import { findHeader } from "#runtime/submit/header-fields";
+import type { IngressError } from "#runtime/submit/ingress-error";
+import { resultFormatOf } from "../http/attach.ts";
+import type { McpRequest } from "./tool-list.ts";
+
+interface ToolResult {
+  readonly content: readonly { readonly type: "text"; readonly text: string }[];
+  readonly structuredContent?: object;
+  readonly isError?: true;
+}
+
+export interface ToolAnswer {
+  readonly result: ToolResult;
+  /** The response headers of an ordinary call, from which the metrics also read the outcome. */
+  readonly headers: readonly string[];
+}
+
+interface CallOutcome {
+  readonly id: InvocationId;
+  readonly target: InvocationTarget;
+  readonly result: InvocationResult | "running" | "gone";
+  readonly handle?: string;
+}
+
+/** A result is parsed in one piece, and an object is sent twice. */
+const RESULT_BYTES_MAX = 4 * 1024 * 1024;
+const ERROR_LENGTH_MAX = 10_000;
+const ERROR_SOURCE = "x-restate-error-source";
+const GONE = "The call has left no result: it was cancelled or killed before it started, or purged";
+
+export function outcomeAnswer(
+  { id, target, result, handle }: CallOutcome,
+  { environment }: McpRequest,
+): ToolAnswer {
+  const headers = ["x-restate-id", id];
+  const failed = [...headers, ERROR_SOURCE, "invocation"];
+  if (result === "gone") return { result: errorResult(GONE), headers: failed };
+  if (result === "running") {
+    const next = `Do not repeat the call. Get its result from the tool ${WAIT_TOOL} with the handle`;
+    // Some clients show the model only the text, and others only the structured content.
+    const structuredContent = { status: "running", handle, next };
+    const text = `The call is still running. ${next} ${handle}`;
+    return { result: { ...textResult(text), structuredContent }, headers };
+  }
+  if (result.kind === "success") {
+    const { contentType } = resultFormatOf(target, environment.handlers);
+    return { result: valueResult(result.value, contentType, id), headers };
+  }
+  const { code, message } = result.failure;
+  const text = `The call failed with code ${code}: ${message}`;
+  return { result: errorResult(text, retryAfterHeader(result.failure)), headers: failed };
+}
+
+export function refusalAnswer({ code, message, headers }: IngressError): ToolAnswer {
+  return { result: errorResult(`${code}: ${message}`, headers), headers: [ERROR_SOURCE, "ingress"] };
+}
+
+export function withNote({ result, headers }: ToolAnswer, note: string): ToolAnswer {
+  const content = [...result.content, ...textResult(note).content];
+  return { result: { ...result, content }, headers };
+}
+
+function valueResult(value: Uint8Array, contentType: string | undefined, id: string): ToolResult {
+  const unsent = (reason: string) =>
+    errorResult(`The call ${id} has succeeded, so do not repeat it. But its result ${reason}`);
+  if (value.length > RESULT_BYTES_MAX) {
+    return unsent(`has ${value.length} bytes, and a tool returns at most ${RESULT_BYTES_MAX}`);
+  }
+  if (!isUtf8(value)) return unsent("is not text, and a tool returns only text");
+  if (value.length === 0) return textResult("The call has succeeded, and has no result.");
+  const text = new TextDecoder().decode(value);
+  if (!/[/+]json\b/i.test(contentType ?? "/json") || !isJson(text)) return textResult(text);
+  const first = text.trimStart()[0];
+  if (first === '"') return textResult(JSON.parse(text));
+  return { ...textResult(text), ...(first === "{" && { structuredContent: new JsonText(text) }) };
+}
+
+function textResult(text: string): ToolResult {
+  return { content: [{ type: "text", text }] };
+}
+
+function errorResult(message: string, headers: readonly string[] = []): ToolResult {
+  const seconds = findHeader(headers, "retry-after");
+  const advice = seconds === undefined ? "" : `\nYou can try again in ${seconds} s.`;
+  return { ...textResult(shortenText(message, ERROR_LENGTH_MAX) + advice), isError: true };
+}

@@ -1,0 +1,58 @@
+/** Waits for the result of a call for a bounded time. */
+import { sleep } from "#async/sleep";
+import { ServerError } from "#core/errors/index";
+import type { InvocationId, InvocationResult } from "#core/model/index";
+import { type KnownProgress, progressTokenOf } from "#runtime/partition/progress/progress";
+import type { McpRequest } from "./tool-list.ts";
+
+/** The time that a wait has left once its node is stopping. */
+const STOPPING_MS = 1_000;
+/** A leader sends no journal entries to a follower that claims to have this many. */
+const ALL_ENTRIES = 2 ** 31 - 1;
+
+/**
+ * Follows a durable call until it ends. Unlike an attach, this writes no log record and leaves
+ * nothing behind, however often a model waits. Resolves with `gone` if the call has left no result.
+ */
+export async function awaitResult(
+  invocationId: InvocationId,
+  durationMs: number,
+  asked: McpRequest,
+): Promise<InvocationResult | "running" | "gone"> {
+  const follow = async (signal: AbortSignal) => {
+    for (let known: KnownProgress | undefined; !signal.aborted; ) {
+      const progress = await asked.environment.partitions.progress({ invocationId, known }, signal);
+      if (progress === undefined || progress.result !== undefined) return progress?.result ?? "gone";
+      const { incarnation } = progress;
+      known = { incarnation, entryCount: ALL_ENTRIES, mark: progressTokenOf(progress) };
+    }
+    return undefined;
+  };
+  try {
+    return (await waitAtMost(durationMs, asked, follow)) ?? "running";
+  } catch (error) {
+    // The call is durable, so the client has to get its handle. The next wait reports the error if
+    // it lasts.
+    if (error instanceof ServerError) return "running";
+    throw error;
+  }
+}
+
+/** Resolves with undefined once the time has passed, the client has left, or the node stops. */
+export async function waitAtMost<T>(
+  durationMs: number,
+  { request, environment: { stopping }, mcp: { scheduler } }: McpRequest,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T | undefined> {
+  const over = new AbortController();
+  request.exchange.onAbandoned(() => over.abort());
+  const giveUp = async (): Promise<undefined> => {
+    await sleep(scheduler, Math.max(0, durationMs), AbortSignal.any([stopping, over.signal]));
+    if (stopping.aborted) await sleep(scheduler, STOPPING_MS, over.signal);
+  };
+  try {
+    return await Promise.race([work(over.signal), giveUp()]);
+  } finally {
+    over.abort();
+  }
+}
