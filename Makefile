@@ -70,6 +70,22 @@ $(PYTHON_TOOLS)/.stet-setup: test/product/python/requirements.txt
 	  $(@D)/bin/uv pip install --quiet --python $(@D)/bin/python --no-deps -r $<; }
 	@cp $< $@
 
+# The conformance suite and the clients of MCP.
+MCP = test/compat/mcp/clients
+MCP_CLIENTS = $(MCP)/node_modules/.stet-setup .build/mcp/python/.stet-setup
+$(MCP)/node_modules/.stet-setup: $(MCP)/package-lock.json
+	@cmp -s $< $@ || { echo "Installing the clients of MCP" && \
+	  $(call install,--ignore-scripts --no-audit --no-fund --prefix $(MCP)); }
+	@cp $< $@
+
+install-for-mcp = cmp -s $< $@ || { echo "Installing $<" && rm -rf $(@D) && \
+  $(PYTHON_TOOLS)/bin/uv pip install --quiet --python $(PYTHON_TOOLS)/bin/python --no-deps \
+  --target $(@D) -r $<; } && cp $< $@
+.build/mcp/python/.stet-setup: $(MCP)/requirements.txt $(PYTHON_TOOLS)/.stet-setup
+	@$(install-for-mcp)
+.build/mcp/agents/.stet-setup: $(MCP)/agents-requirements.txt $(PYTHON_TOOLS)/.stet-setup
+	@$(install-for-mcp)
+
 # --version prints this revision. It stays outside the bundle, so that a commit needs no rebuild.
 # It comes from `make build REVISION=...`, else from git, else from what `git archive` has filled in.
 REVISION ?= $(shell if [ -e .git ]; then git describe --always --dirty --abbrev=12 --exclude='*'; \
@@ -194,6 +210,9 @@ sdk: setup test/compat/sdk/run.ts ## deployments in Python, Go, Java and Rust; n
 grpc: setup test/compat/grpc/run.ts ## gRPC clients of others call handlers; needs Go, Python, Java with Maven, Chromium
 stream-clients: setup test/compat/streams/run.ts ## clients of others, follow and the AI SDK read streams through faults; needs nginx, Python, Chromium
 frameworks: setup test/compat/frameworks/run.ts ## agent frameworks, Deno, Bun and workerd repeat no recorded step; needs Linux, Python
+mcp: setup $(MCP_CLIENTS) .build/mcp/agents/.stet-setup test/compat/mcp/run.ts ## the conformance scenarios and clients of MCP use handlers as tools; needs Python 3.11
+mcp-short: setup $(MCP_CLIENTS) test/compat/mcp/run.ts ## the same with one node and a call of 8 s, as CI runs it
+mcp-short: OPTIONS = --short
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 

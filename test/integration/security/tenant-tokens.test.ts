@@ -6,6 +6,7 @@ import type { ScopeBudgets } from "#core/api-types/scopes";
 import { outputOf } from "#fixtures/run-built";
 import { exchange, PATIENTLY } from "#fixtures/webhooks";
 import { startLinkedNode } from "./linked-node.ts";
+import { TOOL_SERVICES } from "./tool-services.ts";
 
 /** The awakeable that each running call waits for, by the input of the call. */
 const waiting = new Map<string, string>();
@@ -74,7 +75,7 @@ const LIMITS = {
 type Who = keyof typeof LIMITS | "root";
 
 beforeAll(async () => {
-  cluster = await startLinkedNode([pages, report, model]);
+  cluster = await startLinkedNode([pages, report, model, ...TOOL_SERVICES]);
   secret = await cluster.prepare();
   for (const [name, limits] of Object.entries(LIMITS)) {
     const body = { name: name.toLowerCase(), roles: ["admin"], limits };
@@ -313,4 +314,67 @@ test("a token for one key does not learn which call of another key runs for its 
 
   await expect.poll(() => viewOf("root"), PATIENTLY).toMatchObject([{ kind: "group", runner }]);
   expect(await viewOf("ada")).toMatchObject([{ kind: "group", runner: null }]);
+});
+
+async function useTool(who: Who, at: string, name: string, given: object) {
+  const params = { name, arguments: given };
+  const body = { jsonrpc: "2.0", id: 1, method: "tools/call", params };
+  const { result, error } = (await call(who, `/stet.mcp${at}`, body)).json;
+  return { ...result, text: result?.content[0].text ?? error.message };
+}
+
+test("the handle of a tool call is unknown to other tenants, and outlasts a rotation", async () => {
+  const first = await useTool("acme", "/@acme?first=1s", "review", { key: "bob", input: {} });
+  const { handle } = first.structuredContent;
+  const wait = (who: Who, at: string, own = handle) => useTool(who, at, "wait_for_result", { handle: own });
+  expect((await cluster.admin("/stet/access/signing-key/rotate", {})).status).toBe(200);
+
+  await useTool("acme", "/@acme", "decide", { key: "bob", input: { n: 1 } });
+
+  const unknown = await wait("acme", "/@acme", handle.replace(/\.[\w-]+$/, `.${"a".repeat(24)}`));
+  expect(unknown).toMatchObject({ isError: true, text: expect.stringContaining("No call has") });
+  expect(await wait("openai", "/@acme")).toEqual(unknown);
+  expect(await wait("openai", "/@openai")).toEqual(unknown);
+  expect(await wait("adaOfAcme", "/@acme")).toEqual(unknown);
+  expect((await wait("acme", "/@acme")).structuredContent).toEqual({ n: 1 });
+  const again = await useTool("acme", "/@acme?first=1m", "review", { key: "bob", input: {} });
+  expect(again.content[1].text).toContain("had already been started");
+});
+
+test("a token sees and calls only its own tools", async () => {
+  const list = async (who: Who, at: string) => {
+    const { json } = await call(who, `/stet.mcp${at}`, { jsonrpc: "2.0", id: 1, method: "tools/list" });
+    return json.result.tools.map(({ name }: { name: string }) => name);
+  };
+
+  expect(await list("ada", "")).toEqual(["decide", "review", "wait_for_result"]);
+  expect(await list("openai", "/@acme")).toEqual([]);
+  expect((await useTool("openai", "/@acme", "once", {})).text).toContain("Unknown tool");
+  const { text } = await useTool("ada", "", "review", { key: "bob", input: {} });
+  expect(text).toContain("outside the limits of the token");
+});
+
+test("a repeat joins only the same caller's call with the same arguments", async () => {
+  const once = async (who: Who, given: object) => (await useTool(who, "/@acme?first=1m", "once", given)).text;
+
+  const id = await once("acme", { n: 1, m: 2 });
+
+  expect([id.slice(0, 4), await once("acme", { m: 2, n: 1 })]).toEqual(["inv_", id]);
+  expect([await once("acme", { n: 1, m: 3 }), await once("root", { n: 1, m: 2 })]).not.toContain(id);
+  expect((await useTool("acme", "/@acme", "unkept", {})).text).toMatch(/^inv_/);
+});
+
+test("a spent budget is a tool error, and a repeat is a new try", async () => {
+  const setBudget = (budget: string) => {
+    const rules = [{ pattern: "paid", limits: { budgets: [budget], when_spent: "refuse" } }];
+    return exchange("PUT", `${cluster.node.admin}/limits/rules`, rules, cluster.as());
+  };
+  const pay = (n: number) => useTool("root", "?first=1m", "paid", { n });
+  expect((await setBudget("5coins/1mo")).status).toBe(200);
+  let n = 0;
+  await expect.poll(async () => (await pay(++n)).text, PATIENTLY).toMatch(/code 429.*budget/is);
+
+  await setBudget("5000coins/1mo");
+
+  await expect.poll(async () => (await pay(n)).text, PATIENTLY).toMatch(/^inv_/);
 });

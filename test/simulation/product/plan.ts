@@ -122,6 +122,10 @@ export class Plan {
       ...{ name, metadata, ty: name === "Carts" ? "VIRTUAL_OBJECT" : "SERVICE" },
       handlers: Array.from(handlers, ([handler, own]) => ({
         ...{ name: handler, metadata: own },
+        ...("stet.tool.once" in own && {
+          metadata: { ...own, "stet.tool": `${name}_${handler}` },
+          input: { contentType: "application/json", jsonSchema: { type: ["object", "array"] } },
+        }),
         ...(name === "Carts" && { ty: "EXCLUSIVE" }),
       })),
       ...{ idempotencyRetention: DAY_MS, journalRetention: DAY_MS },

@@ -8,6 +8,7 @@ import { LOAD_FEATURES } from "./loads.ts";
 import { LONG_JOURNALS } from "./long-journals.ts";
 import { OPERATOR_FEATURES } from "./operators.ts";
 import { RELEASE_FEATURES } from "./releases.ts";
+import { TOOLS } from "./tools.ts";
 import { WAY_IN_FEATURES } from "./ways-in.ts";
 
 /**
@@ -21,6 +22,7 @@ export const FEATURES: readonly Feature[] = [
   LIBRARY,
   // These shape calls before the many that they exclude.
   ...WAY_IN_FEATURES,
+  TOOLS,
   ...LIMIT_FEATURES,
   ...CALL_FEATURES,
   ...OPERATOR_FEATURES,

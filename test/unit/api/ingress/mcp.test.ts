@@ -1,0 +1,126 @@
+import { expect, test } from "vitest";
+import { ServerError } from "#core/errors/index";
+import { mcpServicesOf } from "#fixtures/mcp-services";
+import type { InvocationProgress } from "#runtime/partition/index";
+import type { RegisteredTool } from "#runtime/schema/tools";
+import { Harness, JSON_TYPE } from "./support.ts";
+
+const TREE = { type: "array", items: { anyOf: [{ $ref: "#" }, { $ref: "#/$defs/leaf" }] } };
+const $defs = { leaf: { type: "number" } };
+const META = {
+  "io.modelcontextprotocol/protocolVersion": "2026-07-28",
+  "io.modelcontextprotocol/clientCapabilities": {},
+};
+const STATELESS = [...JSON_TYPE, "mcp-protocol-version", "2026-07-28"];
+
+function toolOf(name: string, service: "Echo" | "Obj", jsonSchema: object): RegisteredTool {
+  const input = { contentType: "application/json", jsonSchema };
+  const handler = { name, type: "shared", input, options: {} } as const;
+  const type = service === "Obj" ? "virtual-object" : "service";
+  const own = { name: service, type, revision: 1, options: {}, handlers: [handler] } as const;
+  return { name, once: false, service: own, handler };
+}
+
+function open(result: string | Uint8Array = "1") {
+  const echo = toolOf("echo", "Echo", { type: "object", properties: { any: true } });
+  const mcp = mcpServicesOf([toolOf("key", "Obj", { ...TREE, $defs }), echo]);
+  const harness = new Harness({ environment: { mcp } });
+  const ended = { result: { kind: "success", value: Buffer.from(result) } };
+  harness.partitions.progress = async () => ended as unknown as InvocationProgress;
+  const send = async (body: string, headers: readonly string[] = JSON_TYPE, query = "") => {
+    const { status, text } = await harness.send("POST", `/stet.mcp${query}`, { headers, body });
+    return { status, ...JSON.parse(text || "{}") };
+  };
+  return { send, partitions: harness.partitions };
+}
+
+const message = (method: string, params: object = {}) =>
+  JSON.stringify({ jsonrpc: "2.0", id: 7, method, params });
+const call = (name: string, given: unknown, more = {}) =>
+  message("tools/call", { name, arguments: given, ...more });
+const ECHO = call("echo", {});
+const DEEP = call("echo", { a: JSON.parse("[".repeat(99) + "]".repeat(99)) });
+
+test.each<[string, number, number, string, (readonly string[])?, string?]>([
+  ["is not JSON", 400, -32_700, "{"],
+  ["not a valid JSON-RPC message", 400, -32_600, '{"id":1}'],
+  ["takes no batches", 400, -32_600, `[${ECHO}]`],
+  ["nested deeper than 100", 400, -32_600, DEEP],
+  ["params.arguments is wrong", 200, -32_602, call("echo", [1])],
+  ["Unknown tool 'other'", 200, -32_602, call("other", {})],
+  ["Unknown method", 200, -32_601, message("prompts/list")],
+  ["Unknown method", 404, -32_601, message("ping", { _meta: META }), [...STATELESS, "mcp-method", "ping"]],
+  ["Mcp-Name is missing", 400, -32_020, call("echo", {}, { _meta: META }), [...STATELESS, "mcp-method", "tools/call"]],
+  ["Stet speaks 2026-07-28", 400, -32_022, ECHO, [...JSON_TYPE, "mcp-protocol-version", "2099-01-01"]],
+  ["has to be application/json", 415, -32_000, ECHO, ["content-type", "text/plain"]],
+  ["ingress.mcp-origins", 403, -32_000, ECHO, [...JSON_TYPE, "origin", "https://other.example"]],
+  ["?first= needs a duration", 400, -32_000, ECHO, JSON_TYPE, "?first=11m"],
+])("a request gets '%s' with %i, and runs nothing", async (text, status, code, ...request) => {
+  const { send, partitions } = open();
+
+  const answer = await send(request[0], request[1], request[2]);
+
+  expect(answer).toMatchObject({ status, error: { code, message: expect.stringContaining(text) } });
+  expect(partitions.requests).toEqual([]);
+});
+
+test("the list is sorted, and its schemas are objects whose references resolve", async () => {
+  const { tools } = (await open().send(message("tools/list"))).result;
+
+  const input = { ...TREE, items: { anyOf: [{ $ref: "#/properties/input" }, TREE.items.anyOf[1]] } };
+  expect(tools).toMatchObject([
+    { name: "echo", inputSchema: { type: "object", properties: { any: {} } } },
+    { name: "key", inputSchema: { $defs, properties: { input }, required: ["key", "input"] } },
+    { name: "wait_for_result" },
+  ]);
+});
+
+test("a handler gets its key and all digits of its input, and not the caller's token", async () => {
+  const { send, partitions } = open();
+  const body = call("key", { key: "a/b", input: [0] }).replace("[0]", "[12345678901234567890]");
+
+  await send(body, [...JSON_TYPE, "authorization", "Bearer x", "origin", "https://app.example"]);
+
+  const { target, payload, headers } = partitions.lastInvocation;
+  expect([target.key, `${payload}`]).toEqual(["a/b", "[12345678901234567890]"]);
+  expect(headers.map(([name]) => name)).toEqual(["x-restate-ingress-path", "origin", "content-type"]);
+});
+
+test.each([
+  [{ key: "a" }, "'input' is missing"],
+  [{ key: "a", input: [], more: 1 }, "'more' is unknown"],
+  [{ key: 1, input: [] }, "'key' has to be a text"],
+])("the arguments %j are a tool error, and run nothing", async (given, text) => {
+  const { send, partitions } = open();
+
+  const { result } = await send(call("key", given));
+
+  expect([result.isError, partitions.requests]).toEqual([true, []]);
+  expect(result.content[0].text).toContain(text);
+});
+
+test.each<[string, string | Uint8Array, string, object]>([
+  ["a text", '"a\\nb"', "a\nb", {}],
+  ["a list", "[1]", "[1]", {}],
+  ["an object", '{"a":1}', '{"a":1}', { structuredContent: { a: 1 } }],
+  ["bytes", Uint8Array.of(0xff), "has succeeded", { isError: true }],
+  ["too much", new Uint8Array(4 * 1024 * 1024 + 1), "4194305 bytes", { isError: true }],
+])("%s as a result is worded for the model", async (_what, value, text, more) => {
+  const { result } = await open(value).send(ECHO);
+
+  expect(result).toEqual({ content: [{ type: "text", text: expect.stringContaining(text) }], ...more });
+});
+
+test("without a leader, only a call that is durable gets a handle", async () => {
+  const { send, partitions } = open();
+  const fail = () => Promise.reject(new ServerError("PARTITION_UNAVAILABLE", "no leader"));
+
+  partitions.progress = fail;
+  expect((await send(ECHO)).result.structuredContent.status).toBe("running");
+
+  partitions.reply = fail;
+  expect((await send(ECHO)).result).toEqual({
+    content: [{ type: "text", text: expect.stringContaining("PARTITION_UNAVAILABLE") }],
+    isError: true,
+  });
+});
