@@ -23,8 +23,8 @@ import {
 } from "#runtime/schema/index";
 import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import { findIneffectiveMetadata } from "#runtime/schema/metadata-warnings";
-import { toolCatalogueOf } from "#runtime/schema/tools";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
+import { toolCatalogueOf } from "#runtime/schema/tools";
 
 interface RuleContext {
   /** The format that the cluster has enabled. */

@@ -52,8 +52,10 @@ export function toolCatalogueOf(document: SchemaDocument): ToolCatalogue {
  * @throws ServerError `SERVICE_DEFINITION_INVALID`
  */
 export function requireValidTools(document: SchemaDocument, { id, services }: StoredDeployment) {
-  const serving = [latestRevisionsOf(document), newestRevisionsOf(canaryDeploymentsOf(document))]
-    .flatMap((revisions) => [...revisions.values()]);
+  const serving = [
+    latestRevisionsOf(document),
+    newestRevisionsOf(canaryDeploymentsOf(document)),
+  ].flatMap((revisions) => [...revisions.values()]);
   const own = new Set(services.map(({ name }) => name));
   // An update of a deployment that takes no calls cannot collide with other deployments.
   const others = serving.some(({ deployment }) => deployment.id === id)

@@ -103,7 +103,11 @@ export function findProviderToken(
  * Finds the provider of a token. Several providers may share an issuer, for example one for users
  * and one for programs.
  */
-function findProvider(providers: readonly IdentityProvider[], token: string, audience: AudienceSettings | undefined): IdentityProvider {
+function findProvider(
+  providers: readonly IdentityProvider[],
+  token: string,
+  audience: AudienceSettings | undefined,
+): IdentityProvider {
   const claims = claimsOf(token);
   const named = providers.filter(({ settings }) => isFromIssuer(claims, settings.issuer));
   const meant = named.filter(({ settings }) => isForAudience(claims, audience ?? settings));

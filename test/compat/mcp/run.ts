@@ -39,7 +39,11 @@ const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 async function run(program: string, ...words: readonly string[]): Promise<string> {
   const own = { PYTHONPATH: PACKAGES.join(delimiter), OPENAI_AGENTS_DISABLE_TRACING: "1" };
-  const options = { cwd: CLIENTS, env: { PATH: process.env["PATH"], ...own }, timeout: PATIENCE_MS };
+  const options = {
+    cwd: CLIENTS,
+    env: { PATH: process.env["PATH"], ...own },
+    timeout: PATIENCE_MS,
+  };
   return (await promisify(execFile)(program, words, options)).stdout;
 }
 
@@ -48,7 +52,9 @@ async function check(name: string, work: () => Promise<string>): Promise<void> {
     print(`ok ${name}: ${await work()}`);
     counts.passed++;
   } catch (error) {
-    print(`FAILED ${name}: ${(error as Error).message}${(error as { stdout?: string }).stdout ?? ""}`);
+    print(
+      `FAILED ${name}: ${(error as Error).message}${(error as { stdout?: string }).stdout ?? ""}`,
+    );
     counts.failed++;
   }
 }
@@ -65,7 +71,10 @@ async function callSlowly(url: string, seconds: number, ...names: string[]): Pro
   const isPython = names[0] === "python" || names[0] === "agents";
   const [program, file] = isPython ? ["python3", "client.py"] : [process.execPath, "client.js"];
   const output = await run(program, file, url, `${seconds}`, ...names);
-  const answers = output.trim().split("\n").map((line) => JSON.parse(line));
+  const answers = output
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
   const reports = names.map((name) => {
     const { text, waits } = answers.find((answer) => answer.name === name) ?? {};
     const runs = [invocations.get(name)?.size, effects.filter((each) => each === name).length];
@@ -77,9 +86,15 @@ async function callSlowly(url: string, seconds: number, ...names: string[]): Pro
 
 async function killWaitingNode(): Promise<string> {
   const size = { nodeCount: 3, partitionCount: 3 };
-  const cluster = await TestCluster.start({ target: "stet", network: await createNetwork(3), ...size });
+  const cluster = await TestCluster.start({
+    target: "stet",
+    network: await createNetwork(3),
+    ...size,
+  });
   try {
-    const [first, second] = cluster.nodes.map(({ addresses }) => `http://${addresses.ingress}/stet.mcp`);
+    const [first, second] = cluster.nodes.map(
+      ({ addresses }) => `http://${addresses.ingress}/stet.mcp`,
+    );
     await offerTools(`http://${cluster.nodes[0]?.addresses.admin}`);
     const [name, seconds] = ["client/three nodes", 20];
     let hasEnded = false;
@@ -105,7 +120,10 @@ async function main(): Promise<number> {
   const [ports = []] = await findServerPorts(1);
   // The scenario on DNS rebinding expects that the server's own origin is allowed.
   const origins = { STET_INGRESS__MCP_ORIGINS: `http://127.0.0.1:${ports[0]}` };
-  const node = await NodeProcess.start({ ports, settings: { ...origins, DEFAULT_NUM_PARTITIONS: "2" } });
+  const node = await NodeProcess.start({
+    ports,
+    settings: { ...origins, DEFAULT_NUM_PARTITIONS: "2" },
+  });
   try {
     await offerTools(node.admin);
     const [url, seconds] = [`${node.ingress}/stet.mcp`, values.short ? 8 : 130];

@@ -22,7 +22,10 @@ const service = restate.service({
   handlers: {
     // The suite calls the first tool of the list without arguments.
     first: withoutInput("a_first", async () => "first"),
-    text: withoutInput("test_simple_text", async () => "This is a simple text response for testing."),
+    text: withoutInput(
+      "test_simple_text",
+      async () => "This is a simple text response for testing.",
+    ),
     error: withoutInput("test_error_handling", async () => {
       throw new restate.TerminalError("This tool intentionally returns an error for testing");
     }),
@@ -33,7 +36,10 @@ const service = restate.service({
         metadata: { "stet.tool": "slow", "stet.tool.once": "true" },
       },
       async (context: restate.Context, { name, seconds }: z.infer<typeof Slow>) => {
-        invocations.set(name, (invocations.get(name) ?? new Set<string>()).add(context.request().id));
+        invocations.set(
+          name,
+          (invocations.get(name) ?? new Set<string>()).add(context.request().id),
+        );
         await context.sleep({ seconds });
         await context.run("effect", () => void effects.push(name));
         return `done for ${name}`;

@@ -326,7 +326,8 @@ async function useTool(who: Who, at: string, name: string, given: object) {
 test("the handle of a tool call is unknown to other tenants, and outlasts a rotation", async () => {
   const first = await useTool("acme", "/@acme?first=1s", "review", { key: "bob", input: {} });
   const { handle } = first.structuredContent;
-  const wait = (who: Who, at: string, own = handle) => useTool(who, at, "wait_for_result", { handle: own });
+  const wait = (who: Who, at: string, own = handle) =>
+    useTool(who, at, "wait_for_result", { handle: own });
   expect((await cluster.admin("/stet/access/signing-key/rotate", {})).status).toBe(200);
 
   await useTool("acme", "/@acme", "decide", { key: "bob", input: { n: 1 } });
@@ -343,7 +344,11 @@ test("the handle of a tool call is unknown to other tenants, and outlasts a rota
 
 test("a token sees and calls only its own tools", async () => {
   const list = async (who: Who, at: string) => {
-    const { json } = await call(who, `/stet.mcp${at}`, { jsonrpc: "2.0", id: 1, method: "tools/list" });
+    const { json } = await call(who, `/stet.mcp${at}`, {
+      jsonrpc: "2.0",
+      id: 1,
+      method: "tools/list",
+    });
     return json.result.tools.map(({ name }: { name: string }) => name);
   };
 
@@ -355,12 +360,15 @@ test("a token sees and calls only its own tools", async () => {
 });
 
 test("a repeat joins only the same caller's call with the same arguments", async () => {
-  const once = async (who: Who, given: object) => (await useTool(who, "/@acme?first=1m", "once", given)).text;
+  const once = async (who: Who, given: object) =>
+    (await useTool(who, "/@acme?first=1m", "once", given)).text;
 
   const id = await once("acme", { n: 1, m: 2 });
 
   expect([id.slice(0, 4), await once("acme", { m: 2, n: 1 })]).toEqual(["inv_", id]);
-  expect([await once("acme", { n: 1, m: 3 }), await once("root", { n: 1, m: 2 })]).not.toContain(id);
+  expect([await once("acme", { n: 1, m: 3 }), await once("root", { n: 1, m: 2 })]).not.toContain(
+    id,
+  );
   expect((await useTool("acme", "/@acme", "unkept", {})).text).toMatch(/^inv_/);
 });
 

@@ -23,7 +23,8 @@ const review = restate.workflow({
   handlers: {
     run: restate.handlers.workflow.workflow(
       tool("review"),
-      async (context: restate.WorkflowContext, _: { n: number }) => await context.promise("verdict"),
+      async (context: restate.WorkflowContext, _: { n: number }) =>
+        await context.promise("verdict"),
     ),
     decide: restate.handlers.workflow.shared(
       tool("decide"),

@@ -6,7 +6,12 @@ import { type Header, traceContextOf } from "#core/model/index";
 import { WAIT_TOOL } from "#core/model/tools";
 import { waitingCallerOfSignal } from "#runtime/partition/index";
 import type { RegisteredTool } from "#runtime/schema/tools";
-import { type AdmittedCall, admitCall, type CallContent, prepareCall } from "#runtime/submit/enter-call";
+import {
+  type AdmittedCall,
+  admitCall,
+  type CallContent,
+  prepareCall,
+} from "#runtime/submit/enter-call";
 import { buildHandlerHeaders, findTraceParent } from "#runtime/submit/header-fields";
 import { handlerNotFound, IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { overloadedError } from "#runtime/submit/routing-failure";

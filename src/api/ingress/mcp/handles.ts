@@ -12,7 +12,11 @@ const HANDLE = /^(\w{1,64})\.([\da-z]{1,10})\.([\w-]{24})$/;
 const SKEW_MS = 60_000;
 
 export function createHandle(
-  call: { readonly id: InvocationId; readonly scope: string | undefined; readonly madeAtMs: number },
+  call: {
+    readonly id: InvocationId;
+    readonly scope: string | undefined;
+    readonly madeAtMs: number;
+  },
   sign: Sign,
 ): string {
   const named = `${call.id}.${Math.ceil(call.madeAtMs / 1_000).toString(36)}`;

@@ -64,7 +64,10 @@ export async function answerMessage(asked: McpRequest): Promise<IngressResponse>
     if (request === undefined) return emptyResponse(202);
     if (isStateless) requireHeaders(request, headers);
     const { result, headers: own = [] } = await answerMethod(request, isStateless, asked);
-    const more = isStateless && { resultType: "complete", _meta: { [SERVER_INFO_META_KEY]: SERVER } };
+    const more = isStateless && {
+      resultType: "complete",
+      _meta: { [SERVER_INFO_META_KEY]: SERVER },
+    };
     return rpcResponse(200, own, { id, result: { ...result, ...more } });
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
@@ -131,7 +134,8 @@ function requireHeaders({ method, params }: JSONRPCRequest, headers: readonly st
   const all = typeof name === "string" ? { ...expected, "Mcp-Name": name } : expected;
   for (const [header, value] of Object.entries(all)) {
     const given = findHeader(headers, header.toLowerCase());
-    if (given === value || given === `=?base64?${Buffer.from(value).toString("base64")}?=`) continue;
+    if (given === value || given === `=?base64?${Buffer.from(value).toString("base64")}?=`)
+      continue;
     const problem = given === undefined ? "is missing" : `is '${given}'`;
     throw new RpcError(HEADER_MISMATCH, `The header ${header} ${problem}; the body has '${value}'`);
   }
@@ -173,7 +177,9 @@ async function answerMethod(
 type Issue = { readonly message: string; readonly path?: readonly unknown[] | undefined };
 
 function requireValid<T>(
-  checked: { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly Issue[] },
+  checked:
+    | { readonly value: T; readonly issues?: undefined }
+    | { readonly issues: readonly Issue[] },
 ): T {
   if (checked.issues === undefined) return checked.value;
   const [{ message, path = [] } = { message: "" }] = checked.issues;

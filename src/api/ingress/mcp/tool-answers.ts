@@ -59,7 +59,10 @@ export function outcomeAnswer(
 }
 
 export function refusalAnswer({ code, message, headers }: IngressError): ToolAnswer {
-  return { result: errorResult(`${code}: ${message}`, headers), headers: [ERROR_SOURCE, "ingress"] };
+  return {
+    result: errorResult(`${code}: ${message}`, headers),
+    headers: [ERROR_SOURCE, "ingress"],
+  };
 }
 
 export function withNote({ result, headers }: ToolAnswer, note: string): ToolAnswer {

@@ -52,7 +52,9 @@ export function listTools(asked: McpRequest): readonly object[] {
     const found = asked.scope === undefined ? handlers.service(service.name) : undefined;
     return found && handlers.handler(found, handler.name)?.resolved.scopeRule?.isRequired;
   };
-  const tools = [...asked.mcp.tools().values()].filter((it) => mayCall(it, asked) && !lacksScope(it));
+  const tools = [...asked.mcp.tools().values()].filter(
+    (it) => mayCall(it, asked) && !lacksScope(it),
+  );
   if (tools.length === 0) return [];
   return [...tools.map(definitionOf), WAIT_DEFINITION].sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -22,7 +22,8 @@ export async function awaitResult(
   const follow = async (signal: AbortSignal) => {
     for (let known: KnownProgress | undefined; !signal.aborted; ) {
       const progress = await asked.environment.partitions.progress({ invocationId, known }, signal);
-      if (progress === undefined || progress.result !== undefined) return progress?.result ?? "gone";
+      if (progress === undefined || progress.result !== undefined)
+        return progress?.result ?? "gone";
       const { incarnation } = progress;
       known = { incarnation, entryCount: ALL_ENTRIES, mark: progressTokenOf(progress) };
     }

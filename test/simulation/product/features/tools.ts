@@ -13,7 +13,8 @@ interface ToolAnswer extends Outcome {
   readonly handle: string | undefined;
 }
 
-const RETRIED = /^(?:KEYS_UNKNOWN|NOT_LEADER|PARTITION_\w+|SHUTTING_DOWN|STORAGE_FULL|REQUEST_ABORTED):/;
+const RETRIED =
+  /^(?:KEYS_UNKNOWN|NOT_LEADER|PARTITION_\w+|SHUTTING_DOWN|STORAGE_FULL|REQUEST_ABORTED):/;
 const GONE = /^(?:INVOCATION_NOT_FOUND:|The call has left no result)/;
 
 export const TOOLS: Feature = {
@@ -74,7 +75,12 @@ async function ask(run: Run, job: Job, name: string, given: object): Promise<Too
     if (result.isError && RETRIED.test(text)) continue;
     const code = GONE.test(text) ? 404 : Number(/^The call failed with code (\d+)/.exec(text)?.[1]);
     const id = response.headers.get("x-restate-id") as InvocationId | undefined;
-    return { id, handle: result.structuredContent?.handle, text, status: result.isError ? code : 200 };
+    return {
+      id,
+      handle: result.structuredContent?.handle,
+      text,
+      status: result.isError ? code : 200,
+    };
   }
   return new Promise(() => undefined);
 }

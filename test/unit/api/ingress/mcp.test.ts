@@ -49,9 +49,27 @@ test.each<[string, number, number, string, (readonly string[])?, string?]>([
   ["params.arguments is wrong", 200, -32_602, call("echo", [1])],
   ["Unknown tool 'other'", 200, -32_602, call("other", {})],
   ["Unknown method", 200, -32_601, message("prompts/list")],
-  ["Unknown method", 404, -32_601, message("ping", { _meta: META }), [...STATELESS, "mcp-method", "ping"]],
-  ["Mcp-Name is missing", 400, -32_020, call("echo", {}, { _meta: META }), [...STATELESS, "mcp-method", "tools/call"]],
-  ["Stet speaks 2026-07-28", 400, -32_022, ECHO, [...JSON_TYPE, "mcp-protocol-version", "2099-01-01"]],
+  [
+    "Unknown method",
+    404,
+    -32_601,
+    message("ping", { _meta: META }),
+    [...STATELESS, "mcp-method", "ping"],
+  ],
+  [
+    "Mcp-Name is missing",
+    400,
+    -32_020,
+    call("echo", {}, { _meta: META }),
+    [...STATELESS, "mcp-method", "tools/call"],
+  ],
+  [
+    "Stet speaks 2026-07-28",
+    400,
+    -32_022,
+    ECHO,
+    [...JSON_TYPE, "mcp-protocol-version", "2099-01-01"],
+  ],
   ["has to be application/json", 415, -32_000, ECHO, ["content-type", "text/plain"]],
   ["ingress.mcp-origins", 403, -32_000, ECHO, [...JSON_TYPE, "origin", "https://other.example"]],
   ["?first= needs a duration", 400, -32_000, ECHO, JSON_TYPE, "?first=11m"],
@@ -67,7 +85,10 @@ test.each<[string, number, number, string, (readonly string[])?, string?]>([
 test("the list is sorted, and its schemas are objects whose references resolve", async () => {
   const { tools } = (await open().send(message("tools/list"))).result;
 
-  const input = { ...TREE, items: { anyOf: [{ $ref: "#/properties/input" }, TREE.items.anyOf[1]] } };
+  const input = {
+    ...TREE,
+    items: { anyOf: [{ $ref: "#/properties/input" }, TREE.items.anyOf[1]] },
+  };
   expect(tools).toMatchObject([
     { name: "echo", inputSchema: { type: "object", properties: { any: {} } } },
     { name: "key", inputSchema: { $defs, properties: { input }, required: ["key", "input"] } },
@@ -83,7 +104,11 @@ test("a handler gets its key and all digits of its input, and not the caller's t
 
   const { target, payload, headers } = partitions.lastInvocation;
   expect([target.key, `${payload}`]).toEqual(["a/b", "[12345678901234567890]"]);
-  expect(headers.map(([name]) => name)).toEqual(["x-restate-ingress-path", "origin", "content-type"]);
+  expect(headers.map(([name]) => name)).toEqual([
+    "x-restate-ingress-path",
+    "origin",
+    "content-type",
+  ]);
 });
 
 test.each([
@@ -108,7 +133,10 @@ test.each<[string, string | Uint8Array, string, object]>([
 ])("%s as a result is worded for the model", async (_what, value, text, more) => {
   const { result } = await open(value).send(ECHO);
 
-  expect(result).toEqual({ content: [{ type: "text", text: expect.stringContaining(text) }], ...more });
+  expect(result).toEqual({
+    content: [{ type: "text", text: expect.stringContaining(text) }],
+    ...more,
+  });
 });
 
 test("without a leader, only a call that is durable gets a handle", async () => {

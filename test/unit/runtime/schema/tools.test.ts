@@ -10,7 +10,12 @@ const JSON_INPUT = { contentType: "application/json", jsonSchema: { type: "objec
 
 function shop(name: string, change: Partial<ManifestHandler> = {}): ManifestService {
   const own = { metadata: { "stet.tool": "refund" }, input: JSON_INPUT, options: {}, ...change };
-  return { name, type: "service", options: {}, handlers: [{ name: "pay", type: undefined, ...own }] };
+  return {
+    name,
+    type: "service",
+    options: {},
+    handlers: [{ name: "pay", type: undefined, ...own }],
+  };
 }
 
 const add = (document: SchemaDocument, host: string, ...services: ManifestService[]) =>
