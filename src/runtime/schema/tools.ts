@@ -115,8 +115,8 @@ function findProblem(service: StoredService, handler: StoredHandler): string | u
   }
   if (Object.keys(jsonSchema ?? {}).length === 0) {
     return (
-      "its input has no JSON schema, so a model would have to guess. Give it one, or declare that " +
-      "it takes no input (in TypeScript, input: restate.serde.schema(…) or restate.serde.empty)"
+      "its input has no JSON schema, so a model would have to guess. Give it one, or declare " +
+      "that it takes none (in TypeScript, input: restate.serde.schema(…) or restate.serde.empty)"
     );
   }
   return JSON.stringify(jsonSchema).includes('"x-mcp-header":')

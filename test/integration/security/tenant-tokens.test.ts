@@ -121,6 +121,62 @@ async function resultsOf(...ids: string[]): Promise<unknown[]> {
   return results;
 }
 
+async function useTool(who: Who, at: string, name: string, given: object) {
+  const params = { name, arguments: given };
+  const body = { jsonrpc: "2.0", id: 1, method: "tools/call", params };
+  const { result, error } = (await call(who, `/stet.mcp${at}`, body)).json;
+  return { ...result, text: result?.content[0].text ?? error.message };
+}
+
+test("the handle of a tool call is unknown to other tenants, and outlasts a rotation", async () => {
+  const first = await useTool("acme", "/@acme?first=1s", "review", { key: "bob", input: {} });
+  const { handle } = first.structuredContent;
+  const wait = (who: Who, at: string, own = handle) =>
+    useTool(who, at, "wait_for_result", { handle: own });
+  expect((await cluster.admin("/stet/access/signing-key/rotate", {})).status).toBe(200);
+
+  await useTool("acme", "/@acme", "decide", { key: "bob", input: { n: 1 } });
+
+  const unknown = await wait("acme", "/@acme", handle.replace(/\.[\w-]+$/, `.${"a".repeat(24)}`));
+  expect(unknown).toMatchObject({ isError: true, text: expect.stringContaining("No call has") });
+  expect(await wait("openai", "/@acme")).toEqual(unknown);
+  expect(await wait("openai", "/@openai")).toEqual(unknown);
+  expect(await wait("adaOfAcme", "/@acme")).toEqual(unknown);
+  expect((await wait("acme", "/@acme")).structuredContent).toEqual({ n: 1 });
+  const again = await useTool("acme", "/@acme?first=1m", "review", { key: "bob", input: {} });
+  expect(again.content[1].text).toContain("had already been started");
+});
+
+test("a token sees and calls only its own tools", async () => {
+  const list = async (who: Who, at: string) => {
+    const { json } = await call(who, `/stet.mcp${at}`, {
+      jsonrpc: "2.0",
+      id: 1,
+      method: "tools/list",
+    });
+    return json.result.tools.map(({ name }: { name: string }) => name);
+  };
+
+  expect(await list("ada", "")).toEqual(["decide", "review", "wait_for_result"]);
+  expect(await list("openai", "/@acme")).toEqual([]);
+  expect((await useTool("openai", "/@acme", "once", {})).text).toContain("Unknown tool");
+  const { text } = await useTool("ada", "", "review", { key: "bob", input: {} });
+  expect(text).toContain("outside the limits of the token");
+});
+
+test("a repeat joins only the same caller's call with the same arguments", async () => {
+  const once = async (who: Who, given: object) =>
+    (await useTool(who, "/@acme?first=1m", "once", given)).text;
+
+  const id = await once("acme", { n: 1, m: 2 });
+
+  expect([id.slice(0, 4), await once("acme", { m: 2, n: 1 })]).toEqual(["inv_", id]);
+  expect([await once("acme", { n: 1, m: 3 }), await once("root", { n: 1, m: 2 })]).not.toContain(
+    id,
+  );
+  expect((await useTool("acme", "/@acme", "unkept", {})).text).toMatch(/^inv_/);
+});
+
 test.each<[string, Who, string, Who, string]>([
   ["reads", "bob", "/Pages/bob/join", "ada", "/Pages/ada/join"],
   ["reads a backend's", "root", "/Pages/bob/join", "ada", "/Pages/ada/join"],
@@ -314,62 +370,6 @@ test("a token for one key does not learn which call of another key runs for its 
 
   await expect.poll(() => viewOf("root"), PATIENTLY).toMatchObject([{ kind: "group", runner }]);
   expect(await viewOf("ada")).toMatchObject([{ kind: "group", runner: null }]);
-});
-
-async function useTool(who: Who, at: string, name: string, given: object) {
-  const params = { name, arguments: given };
-  const body = { jsonrpc: "2.0", id: 1, method: "tools/call", params };
-  const { result, error } = (await call(who, `/stet.mcp${at}`, body)).json;
-  return { ...result, text: result?.content[0].text ?? error.message };
-}
-
-test("the handle of a tool call is unknown to other tenants, and outlasts a rotation", async () => {
-  const first = await useTool("acme", "/@acme?first=1s", "review", { key: "bob", input: {} });
-  const { handle } = first.structuredContent;
-  const wait = (who: Who, at: string, own = handle) =>
-    useTool(who, at, "wait_for_result", { handle: own });
-  expect((await cluster.admin("/stet/access/signing-key/rotate", {})).status).toBe(200);
-
-  await useTool("acme", "/@acme", "decide", { key: "bob", input: { n: 1 } });
-
-  const unknown = await wait("acme", "/@acme", handle.replace(/\.[\w-]+$/, `.${"a".repeat(24)}`));
-  expect(unknown).toMatchObject({ isError: true, text: expect.stringContaining("No call has") });
-  expect(await wait("openai", "/@acme")).toEqual(unknown);
-  expect(await wait("openai", "/@openai")).toEqual(unknown);
-  expect(await wait("adaOfAcme", "/@acme")).toEqual(unknown);
-  expect((await wait("acme", "/@acme")).structuredContent).toEqual({ n: 1 });
-  const again = await useTool("acme", "/@acme?first=1m", "review", { key: "bob", input: {} });
-  expect(again.content[1].text).toContain("had already been started");
-});
-
-test("a token sees and calls only its own tools", async () => {
-  const list = async (who: Who, at: string) => {
-    const { json } = await call(who, `/stet.mcp${at}`, {
-      jsonrpc: "2.0",
-      id: 1,
-      method: "tools/list",
-    });
-    return json.result.tools.map(({ name }: { name: string }) => name);
-  };
-
-  expect(await list("ada", "")).toEqual(["decide", "review", "wait_for_result"]);
-  expect(await list("openai", "/@acme")).toEqual([]);
-  expect((await useTool("openai", "/@acme", "once", {})).text).toContain("Unknown tool");
-  const { text } = await useTool("ada", "", "review", { key: "bob", input: {} });
-  expect(text).toContain("outside the limits of the token");
-});
-
-test("a repeat joins only the same caller's call with the same arguments", async () => {
-  const once = async (who: Who, given: object) =>
-    (await useTool(who, "/@acme?first=1m", "once", given)).text;
-
-  const id = await once("acme", { n: 1, m: 2 });
-
-  expect([id.slice(0, 4), await once("acme", { m: 2, n: 1 })]).toEqual(["inv_", id]);
-  expect([await once("acme", { n: 1, m: 3 }), await once("root", { n: 1, m: 2 })]).not.toContain(
-    id,
-  );
-  expect((await useTool("acme", "/@acme", "unkept", {})).text).toMatch(/^inv_/);
 });
 
 test("a spent budget is a tool error, and a repeat is a new try", async () => {

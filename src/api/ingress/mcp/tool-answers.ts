@@ -43,7 +43,7 @@ export function outcomeAnswer(
   const failed = [...headers, ERROR_SOURCE, "invocation"];
   if (result === "gone") return { result: errorResult(GONE), headers: failed };
   if (result === "running") {
-    const next = `Do not repeat the call. Get its result from the tool ${WAIT_TOOL} with the handle`;
+    const next = `Do not repeat the call. For its result, use ${WAIT_TOOL} with the handle`;
     // Some clients show the model only the text, and others only the structured content.
     const structuredContent = { status: "running", handle, next };
     const text = `The call is still running. ${next} ${handle}`;

@@ -39,7 +39,7 @@ const WAIT_DEFINITION = {
 const OF_ROOT = ["$schema", "$defs", "definitions"];
 const definitions = new WeakMap<RegisteredTool, { readonly name: string }>();
 
-/** Whether the client's token may call a tool in the scope of the request, with at least one key. */
+/** Whether the client's token may call a tool in the request's scope, with at least one key. */
 export function mayCall({ service }: RegisteredTool, { environment, scope }: McpRequest): boolean {
   const target = { service: service.name, scope };
   if (service.type === "service") return isWithinRestrictions(environment.limits, target);

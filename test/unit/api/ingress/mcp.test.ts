@@ -152,3 +152,27 @@ test("without a leader, only a call that is durable gets a handle", async () => 
     isError: true,
   });
 });
+
+test("a stopping node ends a long wait with the handle, and stops following the call", async () => {
+  const [stopping, delaysMs] = [new AbortController(), [] as number[]];
+  const after = (delayMs: number, run: () => void) => {
+    delaysMs.push(delayMs);
+    if (stopping.signal.aborted) queueMicrotask(run);
+    return { cancel() {} };
+  };
+  const tools = [toolOf("echo", "Echo", { type: "object" })];
+  const mcp = { ...mcpServicesOf(tools), scheduler: { after } };
+  const harness = new Harness({ environment: { mcp, stopping: stopping.signal } });
+  let following: AbortSignal | undefined;
+  harness.partitions.progress = (_request, signal) => {
+    following = signal;
+    queueMicrotask(() => stopping.abort());
+    return new Promise(() => undefined);
+  };
+
+  const request = { headers: JSON_TYPE, body: ECHO };
+  const { text } = await harness.send("POST", "/stet.mcp?first=1m", request);
+
+  expect(JSON.parse(text).result.structuredContent.status).toBe("running");
+  expect([delaysMs, following?.aborted]).toEqual([[60_000, 1_000], true]);
+});
