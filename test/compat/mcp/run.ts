@@ -29,7 +29,6 @@ const SCENARIOS = [
   ...["http-header-validation", "dns-rebinding-protection"],
 ];
 const CLIENTS = join(import.meta.dirname, "clients");
-const SUITE = "node_modules/@modelcontextprotocol/conformance/dist/index.js";
 const PACKAGES = ["python", "agents"].map((name) =>
   join(import.meta.dirname, "../../../.build/mcp", name),
 );
@@ -59,8 +58,9 @@ async function check(name: string, work: () => Promise<string>): Promise<void> {
   }
 }
 
-async function runScenario(url: string, scenario: string): Promise<string> {
-  const output = await run(process.execPath, SUITE, "server", "--url", url, "--scenario", scenario);
+function summaryOf(scenario: string, all: string): string {
+  const output = all.split("\n#### ").find((part) => part.startsWith(`${scenario}\n`));
+  if (output === undefined) throw new Error(`The scenario has not run: ${all}`);
   const summary = /Passed: ([1-9]\d*)\/\1, 0 failed, 0 warnings/.exec(output)?.[0];
   if (summary === undefined) throw new Error(output);
   return summary;
@@ -130,7 +130,8 @@ async function main(): Promise<number> {
     const groups = [["sdk", "client", "ai-sdk"], ["python"], ...(values.short ? [] : [["agents"]])];
     print(`The clients make calls of ${seconds} s, while the scenarios run`);
     const calls = groups.map((names) => check("clients", () => callSlowly(url, seconds, ...names)));
-    for (const scenario of SCENARIOS) await check(scenario, () => runScenario(url, scenario));
+    const suite = run(process.execPath, "conformance.js", url, ...SCENARIOS);
+    for (const name of SCENARIOS) await check(name, async () => summaryOf(name, await suite));
     if (!values.short) await check("a killed node", killWaitingNode);
     await Promise.all(calls);
   } finally {

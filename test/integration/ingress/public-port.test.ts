@@ -65,6 +65,14 @@ test("a page that calls a handler there can read why that fails", async () => {
   ]);
 });
 
+test("the port does not serve MCP tools", async () => {
+  const client = await open({});
+
+  client.send("POST /stet.mcp HTTP/1.1\r\nhost: a\r\ncontent-length: 0\r\n\r\n");
+
+  expect((await client.responses(1))[0]?.body).toContain("only streams and signed links");
+});
+
 test("a body of unknown length is refused as soon as it passes the bound of its link", async () => {
   const client = await open({});
 
