@@ -1,5 +1,6 @@
 /** Defines services, objects and workflows of the SDK from typed options. */
 import * as restate from "@restatedev/restate-sdk/fetch";
+import { declaredToolOf } from "#core/model/tools";
 import {
   type Context,
   extend,
@@ -8,8 +9,16 @@ import {
   type WorkflowContext,
   type WorkflowSharedContext,
 } from "./context.ts";
+import { type InputSchema, inputSerdeOf } from "./input.ts";
 import type { Indexed } from "./lists.ts";
-import { type CallOptions, callMetadata, type ScopeRule, serviceMetadata } from "./metadata.ts";
+import {
+  type CallOptions,
+  metadataOfHandler,
+  type Needs,
+  type ScopeRule,
+  serviceMetadata,
+  type ToolOption,
+} from "./metadata.ts";
 import type { IndexField, IndexValues } from "./paths.ts";
 
 type Handler<TContext> = (context: TContext, input: never) => Promise<unknown>;
@@ -36,7 +45,24 @@ interface SdkParts<Options> {
 }
 
 export type HandlerOptions<Input, Output, Unit extends string> = CallOptions<Input, Output, Unit> &
-  SdkParts<Omit<restate.ObjectHandlerOpts<Input, Output>, "description" | "metadata">>;
+  SdkParts<Omit<restate.ObjectHandlerOpts<Input, Output>, "description" | "metadata">> &
+  ToolOption &
+  NoInfer<SchemaIsFor<Input>>;
+
+/** Makes a schema necessary for a tool that takes input, and checks it against the input's type. */
+type SchemaIsFor<Input> = unknown extends Input
+  ? { readonly input?: InputSchema<unknown> }
+  : [Input] extends [undefined]
+    ? unknown
+    :
+        | { readonly input: InputSchema<Input> }
+        | { readonly options: { readonly input: unknown }; readonly input?: never }
+        | { readonly tool?: Needs<"a schema as input">; readonly input?: never };
+
+interface InputOption<Parsed> {
+  /** The schema of the input, such as one of Zod. It checks each call, and types the handler. */
+  readonly input?: InputSchema<Parsed>;
+}
 
 type Definition<Name, Handlers, Scope, Unit extends string, Options> = {
   readonly name: Name;
@@ -119,10 +145,11 @@ export function workflow(definition: object): unknown {
 export function handler<
   TContext extends Features<unknown>,
   Output,
-  Input extends [input?: unknown],
+  Parsed,
+  Input extends [input?: unknown] = [input: Parsed],
   Unit extends string = never,
 >(
-  options: HandlerOptions<Input[0], Output, Unit>,
+  options: HandlerOptions<Input[0], Output, Unit> & InputOption<Parsed>,
   action: (context: TContext, ...input: Input) => Promise<Output>,
 ): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
 export function handler(options: object, action: Handler<never>): unknown {
@@ -139,10 +166,11 @@ export function shared<TContext extends Keyed, Output, Input extends [input?: un
 export function shared<
   TContext extends Keyed,
   Output,
-  Input extends [input?: unknown],
+  Parsed,
+  Input extends [input?: unknown] = [input: Parsed],
   Unit extends string = never,
 >(
-  options: HandlerOptions<Input[0], Output, Unit>,
+  options: HandlerOptions<Input[0], Output, Unit> & InputOption<Parsed>,
   action: (context: ReadOnly<TContext>, ...input: Input) => Promise<Output>,
 ): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
 export function shared(first: object, second?: Handler<never>): unknown {
@@ -152,7 +180,7 @@ export function shared(first: object, second?: Handler<never>): unknown {
 
 interface HandlerParts {
   readonly action: Handler<never>;
-  readonly options: SdkParts<object>;
+  readonly options: SdkParts<{ readonly input?: restate.Serde<unknown> }> & InputOption<unknown>;
   readonly isShared: boolean;
 }
 
@@ -185,7 +213,7 @@ function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) 
     const parts = handlerParts.get(given) ?? { action: given, options: {}, isShared: false };
     const run = (context: restate.Context, input: never) =>
       parts.action(extend(context) as never, input);
-    const sdkOptions = toSdkOptions(parts.options, `The handler ${name}/${handlerName}`);
+    const sdkOptions = toSdkOptions(parts, `The handler ${name}/${handlerName}`);
     return [handlerName, wrapperOf(handlerName, parts.isShared)(sdkOptions, run as never)];
   });
   return {
@@ -197,6 +225,11 @@ function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) 
   } as never;
 }
 
-function toSdkOptions({ description, metadata, options, ...own }: SdkParts<object>, owner: string) {
-  return { ...options, description, metadata: { ...metadata, ...callMetadata(own, owner) } };
+function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {
+  const { description, metadata: plain, options, input: schema, ...own } = given;
+  const metadata = { ...plain, ...metadataOfHandler(own, owner) };
+  const isTool = declaredToolOf(metadata) !== undefined;
+  const takesInput = action.length > 1;
+  const input = inputSerdeOf({ schema, serde: options?.input, isTool, takesInput }, owner);
+  return { ...options, ...(input && { input }), description, metadata };
 }

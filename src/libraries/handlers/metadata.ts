@@ -1,5 +1,6 @@
 /** Typed options of services and handlers, and the `stet.*` metadata that they stand for. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
+import { findToolNameProblem } from "#core/model/tools";
 import { listOf, printDuration, refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
 import { type CallRate, keysOf, publishRules, requireUnits, type SelectedLimit } from "./limit.ts";
 import type { AboutField, Amount, Field } from "./paths.ts";
@@ -8,7 +9,7 @@ import type { AboutField, Amount, Field } from "./paths.ts";
 export type Priority = 1 | 2 | 3 | 4 | 5;
 
 /** No option has this type, so the compiler's message says what is missing. */
-interface Needs<Text extends string> {
+export interface Needs<Text extends string> {
   readonly "this option needs": Text;
 }
 
@@ -64,6 +65,14 @@ export type CallOptions<Input, Output, Unit extends string> = FlowOptions<Input,
   (Without<"limit"> | Without<"concurrency" | "rate">) &
   (OnlyOne<Grouping> | Without<Grouping | "group">);
 
+export interface ToolOption {
+  /**
+   * Offers the handler to MCP clients, under this name. With `once`, a call with the same
+   * arguments joins the earlier one instead of running again.
+   */
+  readonly tool?: string | { readonly name: string; readonly once?: boolean };
+}
+
 /** Says whether calls need a scope, and what their handlers reach. See the manual on tenants. */
 export type ScopeRule = "confined" | "required" | "inherit, required" | "inherit" | "none";
 
@@ -94,8 +103,23 @@ export function metadata(options: object = {}): Metadata {
  * checks against these types: `stet.handlerMetadata<Order>()({ singleton: "join", … })`.
  */
 export function handlerMetadata<Input, Output = never>() {
-  return <Unit extends string = never>(options: CallOptions<Input, Output, Unit>): Metadata =>
-    callMetadata(options as AnyCallOptions, "A handler");
+  return <Unit extends string = never>(
+    options: CallOptions<Input, Output, Unit> & ToolOption,
+  ): Metadata => metadataOfHandler(options as AnyCallOptions, "A handler");
+}
+
+export function metadataOfHandler(options: AnyCallOptions & ToolOption, owner: string): Metadata {
+  const { tool, ...others } = options;
+  return { ...callMetadata(others, owner), ...(tool !== undefined && toolMetadata(tool, owner)) };
+}
+
+function toolMetadata(tool: NonNullable<ToolOption["tool"]>, owner: string): Metadata {
+  const { name, once, ...others } = typeof tool === "object" ? tool : { name: tool, once: false };
+  refuseUnknown(others, "tool");
+  if (typeof name !== "string") throw new TypeError(`${owner} needs a name for its tool`);
+  const problem = findToolNameProblem(name);
+  if (problem !== undefined) throw new TypeError(`${owner} has the tool "${name}", but ${problem}`);
+  return withPrefix({ tool: name, "tool.once": once || undefined });
 }
 
 export function serviceMetadata(options: AnyCallOptions & ServiceSettings, owner: string) {
@@ -111,7 +135,7 @@ export function serviceMetadata(options: AnyCallOptions & ServiceSettings, owner
   return { ...own, ...callMetadata(others, owner) };
 }
 
-export function callMetadata(options: AnyCallOptions, owner: string): Metadata {
+function callMetadata(options: AnyCallOptions, owner: string): Metadata {
   const { limit, cost, used, concurrency, rate, priority, ...rest } = options;
   const { debounce, batch, singleton, group, about, ...others } = rest;
   refuseUnknown(others, owner);

@@ -13,7 +13,7 @@ from ._draft_writer import Draft
 from ._limit import Budget, KeyedLimit, Limit, Rate, Rule, limit
 from ._links import ApprovalRequest
 from ._lists import ListedObject, ListPage, UnreadableObject
-from ._metadata import Batch, Debounce, handler_metadata, metadata
+from ._metadata import Batch, Debounce, Tool, handler_metadata, metadata
 from ._permits import BudgetStatus, LimitError
 from ._scheduler import CancelledError
 from ._state import Condition, Field, State
@@ -45,6 +45,7 @@ __all__ = [
     "Stream",
     "StreamEnd",
     "StreamPage",
+    "Tool",
     "UnreadableObject",
     "VirtualObject",
     "Workflow",

@@ -10,8 +10,10 @@ from typing import Any, Concatenate, Generic, Literal, TypeVar, Unpack, overload
 
 import restate
 from restate import InvocationRetryPolicy, TerminalError
+from restate.handler import TypeHint
 from restate.serde import Serde
 
+from . import _hints
 from ._context import (
     Context,
     ObjectContext,
@@ -22,8 +24,17 @@ from ._context import (
     scheduler_of,
 )
 from ._limit import Unit
-from ._metadata import CALL_OPTIONS, CallOptions, ScopeRule, call_metadata, metadata
+from ._metadata import (
+    CALL_OPTIONS,
+    CallOptions,
+    ScopeRule,
+    Tool,
+    call_metadata,
+    metadata,
+    tool_metadata,
+)
 from ._readable import require_readable
+from ._schema import json_schema
 from ._serde import PayloadSerde
 from ._state import Field
 
@@ -53,6 +64,8 @@ class _ServiceOptions(_Options[Unit], Generic[Unit], total=False):
 
 
 class _HandlerOptions(_Options[Unit], Generic[Unit], total=False):
+    tool: str | Tool
+    """Offers the handler to MCP clients, under this name."""
     accept: str
     content_type: str
     input_serde: Serde[Any]
@@ -110,16 +123,31 @@ class _Definition:
             input_type, output_type = (*inputs, None)[0], signature.return_annotation
             own, others = _split(options)
             of_calls = call_metadata(own, input_type, output_type, owner)
-            others["metadata"] = {**others.get("metadata", {}), **of_calls}
+            of_tool = tool_metadata(others.pop("tool", None), owner)
+            others["metadata"] = {**others.get("metadata", {}), **of_calls, **of_tool}
+            described = None
             if "input_serde" not in others:
                 require_readable(input_type, f"{owner} has no input_serde, and its input")
                 others["input_serde"] = _InputSerde(input_type, "The input")
+                if inputs and "stet.tool" in others["metadata"]:
+                    described = _described_input(input_type, owner)
             if "output_serde" not in others:
                 require_readable(output_type, f"{owner} has no output_serde, and its result")
                 others["output_serde"] = PayloadSerde(output_type, "The result")
-            return register(name=name, **others)(_with_features(function))
+            registered = register(name=name, **others)(_with_features(function))
+            if described is not None:
+                self._sdk.handlers[name or function.__name__].handler_io.input_type = described
+            return registered
 
         return decorate
+
+
+def _described_input(hint: object, owner: str) -> TypeHint[Any]:
+    """Returns what the SDK's discovery takes the schema of a tool's input from."""
+    if any(_hints.kind_of(each) == "any" for each in _hints.alternatives(hint)):
+        raise TypeError(f"{owner} is a tool, so its input needs a type other than Any")
+    schema = json_schema(hint)
+    return TypeHint(annotation=object, generate_json_schema=lambda: schema)
 
 
 def _with_features(function: Callable[..., _Result]) -> Callable[..., _Result]:

@@ -1,7 +1,8 @@
 """Typed options of services and handlers, and the `stet.*` metadata that they stand for."""
 
+import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from typing import Any, Generic, Literal, Never, TypedDict, Unpack
 
@@ -44,6 +45,18 @@ class Batch:
     max: int | None = None
     max_wait: timedelta | None = None
     quiet: timedelta | None = None
+
+
+@dataclass(frozen=True)
+class Tool:
+    """Offers a handler to MCP clients, which read its docstring and the type of its input.
+
+    With `once`, a call with the same arguments joins the earlier one instead of running again.
+    """
+
+    name: str
+    _: KW_ONLY
+    once: bool = False
 
 
 class CallOptions(TypedDict, Generic[Unit], total=False):
@@ -102,10 +115,27 @@ def metadata(
 
 
 def handler_metadata(
-    input_type: object, output_type: object = None, /, **options: Unpack[CallOptions[Unit]]
+    input_type: object,
+    output_type: object = None,
+    /,
+    *,
+    tool: str | Tool | None = None,
+    **options: Unpack[CallOptions[Unit]],
 ) -> dict[str, str]:
     """Returns the metadata for a plain handler of the SDK, and checks its templates."""
-    return call_metadata(options, input_type, output_type, "A handler")
+    of_calls = call_metadata(options, input_type, output_type, "A handler")
+    return of_calls | tool_metadata(tool, "A handler")
+
+
+def tool_metadata(given: str | Tool | None, owner: str) -> dict[str, str]:
+    if given is None:
+        return {}
+    tool = given if isinstance(given, Tool) else Tool(given)
+    if tool.name == "wait_for_result":
+        raise TypeError(f'{owner} has the tool "{tool.name}", but a built-in tool has that name')
+    if not isinstance(tool.name, str) or not re.fullmatch(r"[\w-]{1,64}", tool.name, re.ASCII):
+        raise TypeError(f"{owner} needs a name for its tool, of 1 to 64 letters, digits, _ and -")
+    return {"stet.tool": tool.name} | ({"stet.tool.once": "true"} if tool.once else {})
 
 
 def call_metadata(

@@ -6,8 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from decimal import Decimal
-from typing import Any
+from typing import Any, Literal
 
+import pydantic
 import pytest
 import restate
 import stet
@@ -177,6 +178,69 @@ def test_a_workflow_has_one_main_handler_and_a_service_without_tenants_no_scope(
     assert "stet.scope" not in described["metadata"]
 
 
+class Address(pydantic.BaseModel):
+    zip_code: str = pydantic.Field(alias="zip", description="Five digits")
+    forward: "Address | None" = None
+
+
+@dataclass(frozen=True)
+class Parcel:
+    speed: Literal["slow", "fast"]
+    due: datetime
+    to: list[Address]
+    weights: dict[str, float]
+    inner: "Parcel | None" = None
+    count: int = 1
+
+
+def test_a_tool_has_its_name_its_docstring_and_the_schema_of_its_input() -> None:
+    post = stet.Service("Post")
+
+    @post.handler(tool=stet.Tool("send_parcel", once=True))
+    async def send(ctx: stet.Context, parcel: Parcel) -> None:
+        """Sends a parcel."""
+
+    @post.handler("find", tool="find")
+    async def look_up(ctx: stet.Context, address: Address) -> None: ...
+
+    @post.handler(tool="count")
+    async def count_all(ctx: stet.Context) -> None: ...
+
+    first, second, third = discover(post)["handlers"]
+
+    assert first["metadata"] == {"stet.tool": "send_parcel", "stet.tool.once": "true"}
+    assert first["metadata"] == stet.handler_metadata(
+        Parcel, tool=stet.Tool("send_parcel", once=True)
+    )
+    assert first["documentation"] == "Sends a parcel."
+    schema = first["input"]["jsonSchema"]
+    definitions = schema.pop("$defs")
+    assert schema == {
+        "type": "object",
+        "properties": {
+            "speed": {"enum": ["slow", "fast"]},
+            "due": {"type": "string", "format": "date-time"},
+            "to": {"type": "array", "items": {"$ref": "#/$defs/Address"}},
+            "weights": {"type": "object", "additionalProperties": {"type": "number"}},
+            "inner": {"anyOf": [{"$ref": "#/$defs/Parcel"}, {"type": "null"}]},
+            "count": {"type": "integer"},
+        },
+        "required": ["speed", "due", "to", "weights"],
+    }
+    assert definitions["Parcel"] == schema
+    address = definitions["Address"]["properties"]
+    assert address["zip"]["description"] == "Five digits"
+    forward = address["forward"]["anyOf"][0]["$ref"]
+    assert definitions[forward.removeprefix("#/$defs/")] == definitions["Address"]
+    assert second["input"]["jsonSchema"]["required"] == ["zip"]
+    assert (third["metadata"], third["input"]) == ({"stet.tool": "count"}, {})
+
+
+def define_untyped_tool() -> None:
+    @stet.Service("Shop").handler(tool="buy")
+    async def buy(ctx: stet.Context, cart: Any) -> None: ...
+
+
 def define(**options: Any) -> None:
     @stet.Service("Shop").handler(**options)
     async def buy(ctx: stet.Context, cart: Cart) -> Reply:
@@ -234,6 +298,9 @@ MISTAKES: dict[str, Callable[[], object]] = {
     "The state turns has no": lambda: turns.field("first", "[0].txt", str),
     '"a/b" cannot name a limit': lambda: stet.limit("a/b"),
     "expires_after must be a positive timedelta": lambda: untyped.metadata(expires_after="30d"),
+    "Shop/buy is a tool, so its input needs a type": define_untyped_tool,
+    "Shop/buy needs a name for its tool": lambda: define(tool="buy now"),
+    "a built-in tool has that name": lambda: define(tool="wait_for_result"),
     'no option "indexes"': lambda: untyped.metadata(indexes=[]),
 }
 

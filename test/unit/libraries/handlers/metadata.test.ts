@@ -1,11 +1,14 @@
 // The metadata that the library writes, as a deployment's manifest has it.
 import * as restate from "@restatedev/restate-sdk/fetch";
 import { expect, test } from "vitest";
+import { z } from "zod";
 import * as stet from "#libraries/handlers/index";
 
 interface Described {
   readonly name: string;
   readonly ty?: string;
+  readonly documentation?: string;
+  readonly input?: object;
   readonly ingressPrivate?: boolean;
   readonly metadata?: Record<string, string>;
   readonly handlers: readonly Described[];
@@ -153,6 +156,41 @@ test("a workflow has one main handler, and a service without tenants no scope", 
   expect(described.metadata).not.toHaveProperty(["stet.scope"]);
 });
 
+test("a tool has its name, its description and the schema of what callers send", async () => {
+  const input = z.object({ order: z.string(), cents: z.number().default(1) });
+  const tool = { name: "refund", once: true };
+  const options = { input: restate.serde.schema(z.string()) };
+
+  const { handlers } = await discover(
+    stet.service({
+      name: "Tools",
+      handlers: {
+        refund: stet.handler({ tool, input, description: "Refunds" }, async (_, it) => it.cents),
+        count: stet.handler({ tool: "count" }, async () => 1),
+        find: stet.handler({ tool: { name: "find" }, options }, async (_, it: string) => it),
+      },
+    }),
+  );
+
+  expect(handlers.map(({ metadata }) => metadata)).toEqual([
+    { "stet.tool": "refund", "stet.tool.once": "true" },
+    { "stet.tool": "count" },
+    { "stet.tool": "find" },
+  ]);
+  expect(handlers[0]).toMatchObject({
+    documentation: "Refunds",
+    input: { contentType: "application/json", jsonSchema: { type: "object", required: ["order"] } },
+  });
+  expect(handlers[1]?.input).toEqual({});
+  expect(handlers[2]?.input).toMatchObject({ jsonSchema: { type: "string" } });
+  expect(stet.handlerMetadata()({ tool })).toEqual(handlers[0]?.metadata);
+});
+
+function defineWith(options: object): unknown {
+  const run = stet.handler(options, async (_: stet.Context, input: unknown) => input);
+  return stet.service({ name: "A", handlers: { run } });
+}
+
 const untyped = stet as unknown as Record<
   "limit" | "metadata" | "object",
   (...all: unknown[]) => 0
@@ -175,6 +213,15 @@ test.each([
     () => untyped.metadata({ limit: stet.limit("a", { units: ["tokens"] }), cost: { token: 1 } }),
     "cost must have the units of the limit a: tokens",
   ],
+  [() => defineWith({ tool: "a" }), "A/run is a tool that takes input, so it needs a schema"],
+  [() => defineWith({ tool: "a", options: { input: restate.serde.json } }), "needs a schema"],
+  [() => defineWith({ tool: "a b" }), 'has the tool "a b", but that is no name for a tool'],
+  [() => defineWith({ tool: true }), "needs a name for its tool"],
+  [() => defineWith({ tool: { name: "a", onec: true } }), 'tool has no option "onec"'],
+  [() => defineWith({ input: { type: "string" } }), "needs a Standard JSON Schema"],
+  [() => defineWith({ input: z.date() }), "A/run has an input that JSON Schema cannot describe"],
+  [() => defineWith({ input: z.string(), options: { input: restate.serde.json } }), "only one of"],
+  [() => untyped.metadata({ tool: "a" }), 'A service has no option "tool"'],
 ])("JavaScript's mistake %# is refused at once", (mistake, message) => {
   expect(mistake).toThrow(message);
 });

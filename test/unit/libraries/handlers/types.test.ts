@@ -1,6 +1,7 @@
 // The compiler runs these tests, in `make lint`: it fails if a marked line compiles.
 import * as restate from "@restatedev/restate-sdk";
 import { expectTypeOf, test } from "vitest";
+import { z } from "zod";
 import * as stet from "#libraries/handlers/index";
 
 interface Order {
@@ -229,4 +230,39 @@ compiles("each kind of service has its own context", async (context) => {
     },
   });
   expectTypeOf(await context.workflowClient(signup, "ada").run("a@b.c")).toBeBoolean();
+});
+
+compiles("a tool that takes input needs a schema, which types its handler", async (context) => {
+  const input = z.object({ order: z.string(), cents: z.number().default(1) });
+  type Refund = z.output<typeof input>;
+  const options = { input: restate.serde.schema(input) };
+  const tools = stet.object({
+    name: "Tools",
+    handlers: {
+      inferred: stet.handler({ tool: "a", input, about: ["order"] }, async (own, refund) => {
+        expectTypeOf(refund).toEqualTypeOf<Refund>();
+        return own.key;
+      }),
+      shared: stet.shared({ tool: { name: "a", once: true }, input }, async (_, it) => it.cents),
+      annotated: stet.handler({ tool: "a", input }, async (_, refund: Refund) => refund),
+      serde: stet.handler({ tool: "a", options }, async (_, refund: Refund) => refund),
+      none: stet.handler({ tool: "a" }, async (own) => own.key),
+      // @ts-expect-error: no schema
+      missing: stet.handler({ tool: "a" }, async (_, refund: Refund) => refund),
+      // @ts-expect-error: a schema of another type
+      other: stet.handler({ tool: "a", input }, async (_, order: Order) => order),
+      // @ts-expect-error: a misspelled option
+      option: stet.handler({ tool: { name: "a", onec: true } }, async () => 1),
+      // @ts-expect-error: a path that the schema lacks
+      path: stet.handler({ input, about: ["orders"] }, async (_, refund) => refund),
+    },
+  });
+  const client = context.objectClient(tools, "a");
+  expectTypeOf(await client.shared({ order: "7", cents: 1 })).toBeNumber();
+  expectTypeOf(await client.none()).toBeString();
+  // @ts-expect-error: an input of another type
+  await client.inferred("7");
+  stet.handlerMetadata<Refund>()({ tool: "refund" });
+  // @ts-expect-error: only a handler is a tool
+  stet.service({ name: "A", tool: "a", handlers: {} });
 });
