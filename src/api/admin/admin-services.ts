@@ -50,6 +50,7 @@ export interface VersionInfo {
   readonly ownVersion: string;
   /** The ingress address that is advertised to clients. */
   readonly ingressEndpoint: string;
+  readonly ingressRequiresToken: boolean;
   readonly features: Readonly<Record<string, boolean>>;
 }
 

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { styleText } from "node:util";
 import { createPartitionScanner, type PartitionHost } from "#runtime/partition/index";
+import { createToolAnnouncer } from "./announce-tools.ts";
 import { CallLog } from "./call-log.ts";
 import { mayHaveUnfinishedCalls } from "./check-waiting.ts";
 import { describeLogLine } from "./describe-log-line.ts";
@@ -295,6 +296,7 @@ class DevSession {
     if (temporaryNode?.usesUnixSockets === true) return;
     const admin = addresses.admin.replace(/\/$/, "");
     const warn = (line: string): void => this.#warn(line);
+    const write = (text: string): void => void this.#options.write(text);
     const { folder, environment } = this.#options;
     const readToken = () => readAdminToken(folder, environment);
     const rules = new DevRules({ folder, admin, readToken, signal, print, warn });
@@ -317,6 +319,7 @@ class DevSession {
           const example = exampleCurlCommand(ingress, registered);
           if (example !== undefined) this.#options.write(`\n  ${example}\n\n`);
         },
+        onRegistered: createToolAnnouncer({ ingress, admin, readToken, signal, write, warn }),
       });
       if (port === this.#port) this.#own = service;
       void this.#warnIfMissing(service, port);

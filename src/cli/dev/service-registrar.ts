@@ -40,6 +40,8 @@ export interface ServiceRegistrarOptions {
   readonly mayHaveUnfinishedCalls: () => Promise<boolean>;
   /** Called once, with the services of the first registration. */
   readonly onFirst: (services: readonly RegisteredServiceInfo[]) => void;
+  /** Called after each registration, with its services. */
+  readonly onRegistered?: (services: readonly RegisteredServiceInfo[]) => Promise<void>;
 }
 
 /** A client that probes the handlers over one HTTP version. */
@@ -252,6 +254,7 @@ export class ServiceRegistrar {
     print(`Registered ${uri}: ${formatServiceList(result.services)}`);
     printMetadataEffects(current.length > 0 ? current : result.services, this.#options);
     if (isFirst) onFirst(result.services);
+    await this.#options.onRegistered?.(result.services);
     await this.#retryCalls();
   }
 }

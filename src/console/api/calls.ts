@@ -58,5 +58,9 @@ export async function rerunInvocation(id: string, json: RerunBody): Promise<stri
 
 /** Returns the address of the ingress. */
 export async function getIngressAddress(): Promise<string> {
-  return (await request<Required<VersionReply>>(["version"])).ingress_endpoint;
+  return (await getVersion()).ingress_endpoint;
+}
+
+export function getVersion(): Promise<Required<VersionReply>> {
+  return request(["version"]);
 }

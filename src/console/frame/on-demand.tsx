@@ -16,10 +16,12 @@ async function load(): Promise<void> {
   }
 }
 
-export function lazyLoadedPage(name: keyof typeof RarePages): ComponentType {
-  return function RarePage() {
+/** @param isPage false for a part of a page */
+export function lazyLoadedPage<Name extends keyof typeof RarePages>(name: Name, isPage = true) {
+  return function RarePage(props: object) {
     useEffect(() => void load(), []);
-    const Page = pages.value?.[name];
-    return Page ? <Page /> : <LoadStatus problem={problem.value} waitsFor="the page" isPage />;
-  };
+    const Page = pages.value?.[name] as ComponentType | undefined;
+    if (Page) return <Page {...props} />;
+    return <LoadStatus problem={problem.value} waitsFor="the page" isPage={isPage} />;
+  } as (typeof RarePages)[Name];
 }

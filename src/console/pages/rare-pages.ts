@@ -4,6 +4,7 @@ export { DeploymentsPage } from "./deployments/deployments-page.tsx";
 export { EventsPage } from "./events/events-page.tsx";
 export { LivePage } from "./live/live-page.tsx";
 export { StateIndexPage } from "./objects/index-page.tsx";
+export { ToolsCard } from "./services/tools.tsx";
 export { StreamsPage } from "./streams/streams-page.tsx";
 export { SubscriptionsPage } from "./subscriptions/subscriptions-page.tsx";
 export { TenantsPage } from "./tenants/tenants-page.tsx";

@@ -12,6 +12,8 @@ export interface VersionReply {
   readonly min_admin_api_version: number;
   readonly max_admin_api_version: number;
   readonly ingress_endpoint?: string;
+  /** Whether callers of the ingress need a token. Missing if the server is Restate or Stet 0.4. */
+  readonly ingress_requires_token?: boolean;
   readonly features: unknown;
 }
 

@@ -71,6 +71,7 @@ export async function openAdmin(
     version: RESTATE_VERSION,
     ownVersion: version,
     features: publishedFeatureFlags(features),
+    ingressRequiresToken: configuration.ingress.requiresToken,
     // This is a getter because the ingress may start listening later, on a port chosen at that
     // time.
     get ingressEndpoint() {

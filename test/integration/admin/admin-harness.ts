@@ -324,6 +324,7 @@ export async function startAdmin(
       version: "1.8.1",
       ownVersion: "0.1.0",
       ingressEndpoint: "http://ingress/",
+      ingressRequiresToken: true,
       features: {},
     },
     clusterHealth: () => ({ clusterName: "test", metadataMembers: [1] }),

@@ -140,6 +140,7 @@ describe("the server", () => {
       min_admin_api_version: 2,
       max_admin_api_version: 5,
       ingress_endpoint: "http://ingress/",
+      ingress_requires_token: true,
       features: {},
     });
     expect((await admin.call("GET", "/cluster-health")).json).toEqual({

@@ -111,7 +111,11 @@ export function viewsOf(shop: Shop): readonly View[] {
       path: "services",
       says: ["Payments", "Inventory", "Object, revision 1", "The slowest handler is"],
     },
-    { name: "service", path: "services/Inventory", says: ["reserve", "journal retention"] },
+    {
+      name: "service",
+      path: "services/Inventory",
+      says: ["reserve", "journal retention", "reserve_stock", "/stet.mcp"],
+    },
     {
       name: "schedules",
       path: "schedules",

@@ -33,6 +33,7 @@ export const versionRoute = route({
         min_admin_api_version: ADMIN_API_VERSION_MIN,
         max_admin_api_version: ADMIN_API_VERSION_MAX,
         ingress_endpoint: versionInfo.ingressEndpoint,
+        ingress_requires_token: versionInfo.ingressRequiresToken,
         features: versionInfo.features,
       } satisfies VersionReply,
     };

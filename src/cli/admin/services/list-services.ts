@@ -1,6 +1,8 @@
 import type { Command } from "commander";
-import { formatMetadataReports } from "#core/api-types/registry";
-import { watchableCommand, withAction } from "../../command.ts";
+import { formatMetadataReports, type ServiceReply } from "#core/api-types/registry";
+import type { VersionReply } from "#core/api-types/server";
+import { mcpClientSetupOf, toolsOf } from "#core/api-types/tools";
+import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import {
   deploymentAddressOf,
   handlerTableRows,
@@ -72,6 +74,7 @@ export function describeServiceCommand(): Command {
     const newer = others.filter(({ own }) => own.revision > service.revision);
     const lists = { older_deployments: older, newer_deployments: newer };
     const { inForce, warnings } = formatMetadataReports([service]);
+    const tools = await describeTools(run, service);
     run.report({ ...service, deployment, ...lists }, () => {
       const fields = [
         ["type", serviceKindOf(service)],
@@ -98,8 +101,23 @@ export function describeServiceCommand(): Command {
         run.table(["HANDLER", "INPUT", "OUTPUT"], handlerTableRows(service)),
         ...(inForce.length === 0 ? [] : ["", ...inForce]),
         ...(rows.length === 0 ? [] : ["", run.table(["REVISION", "OLDER DEPLOYMENT", ""], rows)]),
+        ...tools,
       ].join("\n");
     });
     for (const warning of warnings) run.note(warning);
   });
+}
+
+/** Returns the lines about the service's MCP tools, or none if it has no tools. */
+async function describeTools(run: CommandRun, service: ServiceReply): Promise<readonly string[]> {
+  const rows = toolsOf(service).map(({ name, handler, once, description }) => [
+    name,
+    handler,
+    once,
+    description?.split("\n")[0],
+  ]);
+  if (rows.length === 0) return [];
+  const setup = mcpClientSetupOf([service], await run.client.call<VersionReply>("/version"));
+  const table = run.table(["MCP TOOL", "HANDLER", "ONCE", "DESCRIPTION"], rows);
+  return ["", table, "", setup.instruction, setup.configuration];
 }

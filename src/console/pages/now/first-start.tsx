@@ -1,15 +1,14 @@
-import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import type { ServiceReply } from "#core/api-types/registry";
 import { callHandler, getIngressAddress } from "../../api/calls.ts";
 import { listServices } from "../../api/services.ts";
-import { copyText } from "../../frame/copy.ts";
 import { useResource } from "../../frame/resource.ts";
 import { ADMIN_API_BASE_URL, linkTo } from "../../frame/router.ts";
 import { exampleJsonOfSchema } from "../../model/example-of.ts";
-import { counted, escapeInvisible } from "../../model/format.ts";
+import { counted } from "../../model/format.ts";
 import { printCurl } from "../../model/print-call.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
+import { Command } from "../../parts/command.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
 
 const EVERY_MS = 1_000;
@@ -93,20 +92,4 @@ function firstCallOf(services: readonly ServiceReply[]) {
 function send({ key, input, ...target }: NonNullable<ReturnType<typeof firstCallOf>>) {
   const given = input === "" ? {} : { input: JSON.parse(input) as unknown };
   return callHandler({ ...target, ...(key === null ? {} : { key }), ...given });
-}
-
-function Command({ text }: { readonly text: string }) {
-  const isCopied = useSignal(false);
-  return (
-    <div class="command">
-      <pre class="excerpt users">{escapeInvisible(text)}</pre>
-      <ActionButton
-        name={isCopied.value ? "Copied" : "Copy"}
-        run={async () => {
-          await copyText(text);
-          isCopied.value = true;
-        }}
-      />
-    </div>
-  );
 }

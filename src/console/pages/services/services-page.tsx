@@ -2,8 +2,10 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import type { HandlerSummary, InvocationSummary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
+import { declaredToolOf } from "#core/model/tools";
 import { listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
+import { lazyLoadedPage } from "../../frame/on-demand.tsx";
 import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo } from "../../frame/router.ts";
@@ -27,6 +29,7 @@ const EVERY_MS = 15_000;
 const SHOWN = 20;
 const KINDS = { Service: "Service", VirtualObject: "Object", Workflow: "Workflow" } as const;
 const NO_PACE = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: null };
+const ToolsCard = lazyLoadedPage("ToolsCard", false);
 
 export function ServicesPage() {
   const { state, refresh } = useResource("services", listServices, () => EVERY_MS);
@@ -202,6 +205,9 @@ function OneService({ service, summary, onChange }: ServiceProps & { onChange: (
       </HandlerStatsTable>
       {timed !== undefined && <HandlerStepTimesCard service={name} handler={timed} />}
       <MetadataEffects service={service} />
+      {service.handlers.some((each) => declaredToolOf(each.metadata)) && (
+        <ToolsCard service={service} />
+      )}
       <div class="service-forms">
         <Card title="Call a handler">
           <CallForm service={service} />

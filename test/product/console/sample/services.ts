@@ -88,12 +88,19 @@ const orders = restate.service({
 const inventory = restate.object({
   name: "Inventory",
   handlers: {
-    reserve: async (context: restate.ObjectContext, amount: number): Promise<number> => {
-      const left = ((await context.get<number>("left")) ?? 100) - amount;
-      context.set("left", left);
-      context.set("last", { amount, by: "shop", tags: ["online", "prepaid"] });
-      return left;
-    },
+    reserve: restate.handlers.object.exclusive(
+      {
+        description: "Reserves items of a product, and returns how many are left.",
+        input: restate.serde.json.schema<number>({ type: "integer" }),
+        metadata: { "stet.tool": "reserve_stock", "stet.tool.once": "true" },
+      },
+      async (context: restate.ObjectContext, amount: number): Promise<number> => {
+        const left = ((await context.get<number>("left")) ?? 100) - amount;
+        context.set("left", left);
+        context.set("last", { amount, by: "shop", tags: ["online", "prepaid"] });
+        return left;
+      },
+    ),
     /** Holds its key for hours. */
     recount: async (context: restate.ObjectContext): Promise<void> => {
       await context.sleep({ hours: 2 });
