@@ -86,6 +86,8 @@ interface StateOptions<TState, Field> {
   readonly index?: readonly Field[];
 }
 
+/** Without the option `state`, the compiler has `never` as the state while it types `handler`. */
+type OrUntyped<TState> = [TState] extends [never] ? restate.UntypedState : TState;
 type Known<TState> = [TState] extends [restate.UntypedState] ? unknown : TState;
 
 export function state<TState extends restate.TypedState>(): StateType<TState> {
@@ -106,7 +108,7 @@ export function service(definition: object): unknown {
 
 export function object<
   const Name extends string,
-  Handlers extends Record<string, Handler<ObjectContext<TState, TenantOf<Scope>>>>,
+  Handlers extends Record<string, Handler<ObjectContext<OrUntyped<TState>, TenantOf<Scope>>>>,
   TState extends restate.TypedState = restate.UntypedState,
   const Field extends IndexField<Known<TState>> = never,
   Scope extends ScopeRule = "confined",
@@ -127,7 +129,7 @@ export function object(definition: object): unknown {
 
 export function workflow<
   const Name extends string,
-  Handlers extends WorkflowHandlers<TState, TenantOf<Scope>>,
+  Handlers extends WorkflowHandlers<OrUntyped<TState>, TenantOf<Scope>>,
   TState extends restate.TypedState = restate.UntypedState,
   const Field extends IndexField<Known<TState>> = never,
   Scope extends ScopeRule = "confined",
