@@ -1,5 +1,9 @@
-/** The code of `docs/library.md`, with stand-ins for a model, a mail server and a bank. */
+/**
+ * The code of `docs/library.md` and `docs/mcp.md`, with stand-ins for a model, a mail server and a
+ * bank.
+ */
 import * as restate from "@restatedev/restate-sdk";
+import { z } from "zod";
 import * as stet from "#libraries/handlers/index";
 
 /** The requests that the stand-in for a mail server has got. */
@@ -14,7 +18,11 @@ async function ask(text: string, { append }: Partial<stet.Draft<string>> = {}) {
   return { text: text.toUpperCase(), tokens: 7 };
 }
 
+/** The refunds that the stand-in for a bank has paid. */
+export const refunds: string[] = [];
+
 const bank = {
+  refund: (order: string, cents: number) => void refunds.push(`${order}: ${cents}`),
   charge: (callbackUrl: string) =>
     void fetch(callbackUrl, { method: "POST", body: '{"receipt": "r-1"}' }),
 };
@@ -119,5 +127,29 @@ export const reports = restate.service({
   handlers: {
     write: async (context: restate.Context, topic: string) =>
       stet.extend(context).step("write", () => ask(topic), { limit: model, cost: { tokens: 900 } }),
+  },
+});
+
+export const support = stet.service({
+  name: "Support",
+  handlers: {
+    refund: stet.handler(
+      {
+        tool: { name: "refund_order", once: true },
+        description: "Refunds an order. A manager has to approve, which can take minutes.",
+        input: z.object({ order: z.string(), cents: z.int().positive() }),
+      },
+      async (context, { order, cents }) => {
+        const choice = await context.approval({
+          title: `Refund ${cents} cents for order ${order}?`,
+          choices: ["Approve", "Decline"],
+          timeout: { minutes: 30 },
+          send: mail,
+        });
+        if (choice !== "Approve") return "No manager has approved the refund.";
+        await context.run("refund", () => bank.refund(order, cents));
+        return `Refunded ${cents} cents.`;
+      },
+    ),
   },
 });

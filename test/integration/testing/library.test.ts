@@ -24,7 +24,10 @@ const agent = stet.object({
   name: "Agent",
   state: stet.state<{ title: string }>(),
   index: ["title"],
-  handlers: { play: (context) => (scripts.get(context.key) as Script)(context) },
+  handlers: {
+    play: (context) => (scripts.get(context.key) as Script)(context),
+    name: stet.handler({ tool: "name" }, async (context) => context.key),
+  },
 });
 const plain = restate.service({
   name: "Plain",
@@ -40,7 +43,7 @@ const SERVICES = { services: [agent, plain], logger: () => undefined };
 
 let server: TestServer;
 beforeAll(async () => {
-  const services = [agent, plain, manual.chat, manual.shop, manual.reports];
+  const services = [agent, plain, manual.chat, manual.shop, manual.reports, manual.support];
   server = await TestServer.start({ ...SERVICES, services });
 });
 afterAll(() => server.stop());
@@ -480,6 +483,24 @@ test("a limit that no service has carried to Stet refuses its step", async () =>
   expect(message).toMatch(/^No service carries the rules of the limit late/);
 });
 
+/** Calls a tool as a client of MCP does. */
+async function callTool(name: string, given: object) {
+  const params = { name, arguments: given };
+  const response = await fetch(`${server.baseUrl()}/stet.mcp/@tools`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ jsonrpc: "2.0", id: 1, method: "tools/call", params }),
+  });
+  type Result = { content: [{ text: string }]; structuredContent?: { handle: string } };
+  const { result } = (await response.json()) as { result: Result };
+  return { ...result, text: result.content[0].text };
+}
+
+test("a tool without input needs no schema, and stays an ordinary handler", async () => {
+  expect((await callTool("name", { key: "ada" })).text).toBe("ada");
+  expect(await server.client(agent, "bob", { scope: "tools" }).name()).toBe("bob");
+});
+
 describe("the manual", () => {
   const acme = { scope: "manual" };
 
@@ -499,5 +520,24 @@ describe("the manual", () => {
     expect([(await summary).text, await choice]).toEqual(["TEXT", "Decline"]);
     expect(await shop.spend(10_000)).toBe("9086 tokens are left");
     expect(await shop.spend(10_000)).toMatch(/^Only 9086 tokens are left until 20\d\d-\d\d-01T/);
+  });
+
+  test("has a tool that waits minutes for an approval, and refunds once", async () => {
+    const refund = { order: "A-7", cents: 500 };
+    const findMail = () => manual.mails.find(({ title }) => title.includes("A-7"));
+    expect(await callTool("refund_order", { ...refund, cents: -1 })).toMatchObject({
+      isError: true,
+      text: expect.stringContaining("cents"),
+    });
+
+    const first = callTool("refund_order", refund);
+    await expect.poll(findMail, WAIT).toBeDefined();
+    await server.time.advance("10m");
+    const { handle } = (await first).structuredContent ?? {};
+    await post(findMail()?.links["Approve"] ?? "");
+
+    expect((await callTool("wait_for_result", { handle })).text).toBe("Refunded 500 cents.");
+    expect((await callTool("refund_order", refund)).text).toBe("Refunded 500 cents.");
+    expect(manual.refunds).toEqual(["A-7: 500"]);
   });
 });

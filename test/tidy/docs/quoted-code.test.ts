@@ -24,6 +24,7 @@ function dense(code: string): string {
 test.each([
   ["docs/agents.md", "# Agents"],
   ["docs/library.md", "# The library"],
+  ["docs/mcp.md", "# MCP tools"],
   ["README.md", "## An agent for many tenants"],
 ])("%s prints only code that runs", (page, heading) => {
   const sources = dense(QUOTED.map(read).join("\n"));
