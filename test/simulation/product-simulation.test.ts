@@ -5,7 +5,7 @@ import { Pairs } from "./product/pairs.ts";
 import { ProductSimulation } from "./product/product-simulation.ts";
 
 /** `make sim ARGS=--cover` prints new ones when the table of features has changed. */
-const SEEDS = [2200, 2525, 279, 2459, 715, 2983, 254, 799];
+const SEEDS = [2200, 1192, 16, 1494, 622, 1669, 1895, 2897, 2904];
 
 test("the seeds combine every pair of features", () => {
   const pairs = new Pairs();
