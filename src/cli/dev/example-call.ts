@@ -27,11 +27,13 @@ export function exampleCurlCommand(
   if (/confined|required/.test(service.metadata?.["stet.scope"] ?? "")) {
     path.unshift("restate", "scope", "my-scope", "call");
   }
+  const url = `${ingress}/${path.join("/")}`;
+  if (handler.input_description === "none") return `curl -X POST ${url}`;
   const schema = handler.input_json_schema as JsonSchema | undefined;
   const input = JSON.stringify(schema === undefined ? "Ada" : exampleOf(schema, 0));
   const body = `-d '${input.replaceAll("'", "’")}'`;
   // Use -H and -d, since older versions of curl, as on Ubuntu 22.04, have no --json.
-  return `curl ${ingress}/${path.join("/")} -H 'content-type: application/json' ${body}`;
+  return `curl ${url} -H 'content-type: application/json' ${body}`;
 }
 
 function exampleOf(schema: JsonSchema, depth: number): unknown {

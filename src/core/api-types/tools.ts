@@ -46,13 +46,13 @@ export function mcpClientSetupOf(
   const needsToken = ingress.ingress_requires_token === true;
   const headers = needsToken ? { Authorization: `Bearer ${TOKEN}` } : undefined;
   const serverAt = (path: string) => ({ type: "http", url: `${address}/${path}`, headers });
-  const scoped = services.filter((each) => toolsOf(each).length > 0).map(requiresScope);
-  const mcpServers = {
-    ...(scoped.includes(false) && { stet: serverAt(MCP_SERVICE) }),
-    ...(scoped.includes(true) && { [`stet-${SCOPE}`]: serverAt(`${MCP_SERVICE}/@${SCOPE}`) }),
-  };
+  const isScoped = services.some((each) => toolsOf(each).length > 0 && requiresScope(each));
+  // A scope's address has all tools. With both, a model would see some twice, with separate state.
+  const mcpServers = isScoped
+    ? { [`stet-${SCOPE}`]: serverAt(`${MCP_SERVICE}/@${SCOPE}`) }
+    : { stet: serverAt(MCP_SERVICE) };
   const placeholders = [
-    ...(scoped.includes(true) ? [`your tenant for ${SCOPE}`] : []),
+    ...(isScoped ? [`your tenant for ${SCOPE}`] : []),
     ...(needsToken ? [`a caller's token for ${TOKEN}`] : []),
   ].join(" and ");
   const replacing = placeholders === "" ? "" : `, with ${placeholders}`;

@@ -41,7 +41,11 @@ export interface RegisteredServiceInfo extends ServiceMetadataReport {
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly revision: number;
   readonly metadata?: Readonly<Record<string, string>>;
-  readonly handlers: readonly { readonly name: string; readonly input_json_schema?: unknown }[];
+  readonly handlers: readonly {
+    readonly name: string;
+    readonly input_description?: string;
+    readonly input_json_schema?: unknown;
+  }[];
 }
 
 const CREATED = 201;

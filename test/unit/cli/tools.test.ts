@@ -97,7 +97,6 @@ test("stet dev prints the tools and the configuration when they change", async (
   expect(await register(serviceWith([REFUND, { name: "a" }]))).toBe("");
   expect(await register(serviceWith([REFUND, FIND]))).toBe("\n  MCP tools: find, refund_order\n\n");
   expect(serversIn(await register(serviceWith([REFUND]), serviceWith([FIND], CONFINED)))).toEqual({
-    stet,
     "stet-my-scope": { ...stet, url: `${stet.url}/@my-scope` },
   });
 });

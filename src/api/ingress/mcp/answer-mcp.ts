@@ -28,7 +28,18 @@ const WAIT_MS = 45_000;
 const WAIT_MS_MIN = 1_000;
 const WAIT_MS_MAX = 600_000;
 
-export async function answerMcp(
+export function answerMcp(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): Promise<RouteResponse> {
+  // Clients show the text of a refusal only if it is an error of JSON-RPC.
+  return admitAndServe(request, environment).catch((error: unknown) => {
+    if (!(error instanceof IngressError) || request.segments[0] === WELL_KNOWN) throw error;
+    return refusalResponse(error, error.headers);
+  });
+}
+
+async function admitAndServe(
   request: IngressRequest,
   environment: RouteEnvironment,
 ): Promise<RouteResponse> {
@@ -60,8 +71,7 @@ export async function answerMcp(
     const unaudited = { ...environment, audit: undefined };
     return await admitRequest(request, authorizer, unaudited, { operation, audiences, answer });
   } catch (error) {
-    if (!(error instanceof IngressError)) throw error;
-    if (error.status !== 401 || !hasProvider) return refusalResponse(error, error.headers);
+    if (!(error instanceof IngressError) || error.status !== 401 || !hasProvider) throw error;
     const challenge = `Bearer resource_metadata="${url}/${WELL_KNOWN}/${RESOURCE_METADATA}${path}"`;
     return refusalResponse(error, ["www-authenticate", challenge]);
   }

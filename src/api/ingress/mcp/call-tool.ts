@@ -24,13 +24,16 @@ import { readInvocationProgress } from "../http/stage.ts";
 import { createHandle, readHandle, type Sign } from "./handles.ts";
 import { outcomeAnswer, refusalAnswer, type ToolAnswer, withNote } from "./tool-answers.ts";
 import { argumentsTextOf, type McpRequest, mayCall, readArguments } from "./tool-list.ts";
-import { awaitResult, waitAtMost } from "./waits.ts";
+import { followCall, waitAtMost } from "./waits.ts";
 
 /** These headers describe the message instead of the input, or have a token for this route. */
 const WITHHELD = new Set(["authorization", "content-length", "content-type"]);
 const EARLIER_RUN =
   "The workflow had already been started with this key. This answer is about that run, and " +
-  "the input of this call was not used.";
+  "the input of this call was not used. Another run needs another key.";
+const EARLIER_FAILURE =
+  "This is the answer of an earlier call with the same arguments. Nothing has run again, and a " +
+  "repeat gets the same answer for as long as it is kept.";
 
 /**
  * Calls a tool. Every refusal becomes a tool error, since clients show only those to the model.
@@ -110,12 +113,13 @@ async function startCall(
   const reply = await send();
   const { invocationId: id } = reply;
   const { target } = admitted;
-  if (reply.kind === "result") return outcomeAnswer({ ...reply, id, target }, asked);
-  const result = await awaitResult(id, endMs - clock.monotonicMs(), asked);
+  if (reply.kind === "result") return outcomeAnswer({ id, target, call: reply }, asked);
+  const state = await followCall(id, endMs - clock.monotonicMs(), asked);
   const handle = createHandle({ id, scope, madeAtMs: clock.nowMs() }, sign);
-  const answer = outcomeAnswer({ id, target, result, handle }, asked);
-  const isEarlier = target.handlerType === "workflow" && reply.status === "previously-accepted";
-  return isEarlier ? withNote(answer, EARLIER_RUN) : answer;
+  const answer = outcomeAnswer({ id, target, call: state, handle }, asked);
+  if (reply.status !== "previously-accepted") return answer;
+  if (target.handlerType === "workflow") return withNote(answer, EARLIER_RUN);
+  return state?.result?.kind === "failure" ? withNote(answer, EARLIER_FAILURE) : answer;
 }
 
 /** Calls a handler without retention. Only this request can get the result, so it has no handle. */
@@ -128,7 +132,7 @@ async function callUnkept(admitted: AdmittedCall, content: CallContent, asked: M
     return await send();
   });
   if (reply?.kind === "result") {
-    return outcomeAnswer({ ...reply, id: reply.invocationId, target: admitted.target }, asked);
+    return outcomeAnswer({ id: reply.invocationId, target: admitted.target, call: reply }, asked);
   }
   const text =
     "The call has not ended in time. It may still take effect, but you cannot get its result, " +
@@ -201,8 +205,8 @@ async function waitForResult(
     throw error;
   });
   if (progress === undefined || progress.createdAtMs > named.createdByMs) throw unknownHandle();
-  const result = progress.result ?? (await awaitResult(id, waitMs, asked));
-  return outcomeAnswer({ id, target: progress.target, result, handle }, asked);
+  const state = progress.result === undefined ? await followCall(id, waitMs, asked) : progress;
+  return outcomeAnswer({ id, target: progress.target, call: state, handle }, asked);
 }
 
 function unknownHandle(): IngressError {

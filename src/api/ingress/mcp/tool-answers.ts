@@ -2,13 +2,14 @@
 import { isUtf8 } from "node:buffer";
 import { isJson, JsonText } from "#base/json-text";
 import { shortenText } from "#core/model/encoding/shorten-text";
-import type { InvocationId, InvocationResult, InvocationTarget } from "#core/model/index";
-import { WAIT_TOOL } from "#core/model/tools";
+import type { InvocationId, InvocationTarget } from "#core/model/index";
+import { MCP_SERVICE, WAIT_TOOL } from "#core/model/tools";
 import { retryAfterHeader } from "#runtime/submit/flow-refusal";
 import { findHeader } from "#runtime/submit/header-fields";
 import type { IngressError } from "#runtime/submit/ingress-error";
 import { resultFormatOf } from "../http/attach.ts";
 import type { McpRequest } from "./tool-list.ts";
+import type { CallState } from "./waits.ts";
 
 interface ToolResult {
   readonly content: readonly { readonly type: "text"; readonly text: string }[];
@@ -25,7 +26,8 @@ export interface ToolAnswer {
 interface CallOutcome {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
-  readonly result: InvocationResult | "running" | "gone";
+  /** Undefined if the call has left no result. */
+  readonly call: CallState | undefined;
   readonly handle?: string;
 }
 
@@ -33,20 +35,26 @@ interface CallOutcome {
 const RESULT_BYTES_MAX = 4 * 1024 * 1024;
 const ERROR_LENGTH_MAX = 10_000;
 const ERROR_SOURCE = "x-restate-error-source";
+const UNFINISHED = {
+  running: "The call is still running.",
+  paused: "The call is paused until an operator resumes it, so tell your user before you wait.",
+};
 const GONE = "The call has left no result: it was cancelled or killed before it started, or purged";
 
 export function outcomeAnswer(
-  { id, target, result, handle }: CallOutcome,
+  { id, target, call, handle }: CallOutcome,
   { environment }: McpRequest,
 ): ToolAnswer {
   const headers = ["x-restate-id", id];
   const failed = [...headers, ERROR_SOURCE, "invocation"];
-  if (result === "gone") return { result: errorResult(GONE), headers: failed };
-  if (result === "running") {
+  if (call === undefined) return { result: errorResult(GONE), headers: failed };
+  const { result, state, hasStarted } = call;
+  if (result === undefined) {
+    const status = state === "paused" ? "paused" : "running";
     const next = `Do not repeat the call. For its result, use ${WAIT_TOOL} with the handle`;
     // Some clients show the model only the text, and others only the structured content.
-    const structuredContent = { status: "running", handle, next };
-    const text = `The call is still running. ${next} ${handle}`;
+    const structuredContent = { status, handle, next };
+    const text = `${UNFINISHED[status]} ${next} ${handle}`;
     return { result: { ...textResult(text), structuredContent }, headers };
   }
   if (result.kind === "success") {
@@ -55,19 +63,24 @@ export function outcomeAnswer(
   }
   const { code, message } = result.failure;
   const text = `The call failed with code ${code}: ${message}`;
-  return { result: errorResult(text, retryAfterHeader(result.failure)), headers: failed };
+  // A repeat replaces only the refusal of a call that has never run. Other failures may be kept.
+  const advice = hasStarted === true ? [] : retryAfterHeader(result.failure);
+  return { result: errorResult(text, advice), headers: failed };
 }
 
 export function refusalAnswer({ code, message, headers }: IngressError): ToolAnswer {
+  const remedy =
+    code === "SCOPE_REQUIRED" ? `. Connect the client to /${MCP_SERVICE}/@<scope>` : "";
   return {
-    result: errorResult(`${code}: ${message}`, headers),
+    result: errorResult(`${code}: ${message}${remedy}`, headers),
     headers: [ERROR_SOURCE, "ingress"],
   };
 }
 
+/** Drops the structured content, since a client that shows only that would hide the note. */
 export function withNote({ result, headers }: ToolAnswer, note: string): ToolAnswer {
   const content = [...result.content, ...textResult(note).content];
-  return { result: { ...result, content }, headers };
+  return { result: { content, ...(result.isError && { isError: true }) }, headers };
 }
 
 function valueResult(value: Uint8Array, contentType: string | undefined, id: string): ToolResult {

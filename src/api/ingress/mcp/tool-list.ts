@@ -126,7 +126,8 @@ export function readArguments(tool: RegisteredTool, given: JsonObject, body: Uin
   const unknown = Object.keys(given).find((name) => !names.includes(name));
   if (missing !== undefined || unknown !== undefined) {
     const problem = missing ? `'${missing}' is missing` : `'${unknown}' is unknown`;
-    throw invalidArgument(`${problem}. The tool takes ${names.join(" and ") || "no arguments"}`);
+    const taken = names.map((name) => `'${name}'`).join(" and ") || "none";
+    throw invalidArgument(`${problem}. The arguments of the tool are: ${taken}`);
   }
   const { key } = given;
   if (key !== undefined && !isKey(key)) {

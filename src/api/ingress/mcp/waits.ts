@@ -1,8 +1,12 @@
 /** Waits for the result of a call for a bounded time. */
 import { sleep } from "#async/sleep";
 import { ServerError } from "#core/errors/index";
-import type { InvocationId, InvocationResult } from "#core/model/index";
-import { type KnownProgress, progressTokenOf } from "#runtime/partition/progress/progress";
+import type { InvocationId } from "#core/model/index";
+import {
+  type InvocationProgress,
+  type KnownProgress,
+  progressTokenOf,
+} from "#runtime/partition/progress/progress";
 import type { McpRequest } from "./tool-list.ts";
 
 /** The time that a wait has left once its node is stopping. */
@@ -10,33 +14,38 @@ const STOPPING_MS = 1_000;
 /** A leader sends no journal entries to a follower that claims to have this many. */
 const ALL_ENTRIES = 2 ** 31 - 1;
 
+/** What a tool call has come to. */
+export type CallState = Partial<Pick<InvocationProgress, "result" | "state" | "hasStarted">>;
+
 /**
- * Follows a durable call until it ends. Unlike an attach, this writes no log record and leaves
- * nothing behind, however often a model waits. Resolves with `gone` if the call has left no result.
+ * Follows a durable call until it ends, and returns its latest state. Unlike an attach, this writes
+ * no log record and leaves nothing behind, however often a model waits. Resolves with undefined if
+ * the call has left no result.
  */
-export async function awaitResult(
+export async function followCall(
   invocationId: InvocationId,
   durationMs: number,
   asked: McpRequest,
-): Promise<InvocationResult | "running" | "gone"> {
+): Promise<CallState | undefined> {
+  let latest: CallState | undefined = {};
   const follow = async (signal: AbortSignal) => {
-    for (let known: KnownProgress | undefined; !signal.aborted; ) {
+    for (let known: KnownProgress | undefined; ; ) {
       const progress = await asked.environment.partitions.progress({ invocationId, known }, signal);
-      if (progress === undefined || progress.result !== undefined)
-        return progress?.result ?? "gone";
+      if (signal.aborted) return;
+      latest = progress;
+      if (progress === undefined || progress.result !== undefined) return;
       const { incarnation } = progress;
       known = { incarnation, entryCount: ALL_ENTRIES, mark: progressTokenOf(progress) };
     }
-    return undefined;
   };
   try {
-    return (await waitAtMost(durationMs, asked, follow)) ?? "running";
+    await waitAtMost(durationMs, asked, follow);
   } catch (error) {
     // The call is durable, so the client has to get its handle. The next wait reports the error if
     // it lasts.
-    if (error instanceof ServerError) return "running";
-    throw error;
+    if (!(error instanceof ServerError)) throw error;
   }
+  return latest;
 }
 
 /** Resolves with undefined once the time has passed, the client has left, or the node stops. */

@@ -73,6 +73,7 @@ test.each<[string, number, number, string, (readonly string[])?, string?]>([
   ["has to be application/json", 415, -32_000, ECHO, ["content-type", "text/plain"]],
   ["ingress.mcp-origins", 403, -32_000, ECHO, [...JSON_TYPE, "origin", "https://other.example"]],
   ["?first= needs a duration", 400, -32_000, ECHO, JSON_TYPE, "?first=11m"],
+  ["/stet.mcp/@:scope", 400, -32_000, ECHO, JSON_TYPE, "/acme"],
 ])("a request gets '%s' with %i, and runs nothing", async (text, status, code, ...request) => {
   const { send, partitions } = open();
 
@@ -136,6 +137,36 @@ test.each<[string, string | Uint8Array, string, object]>([
   expect(result).toEqual({
     content: [{ type: "text", text: expect.stringContaining(text) }],
     ...more,
+  });
+});
+
+test("a repeat that gets a stored failure says so, and does not advise another", async () => {
+  const { send, partitions } = open();
+  const failure = { code: 429, message: "spent", metadata: [["retry-after", "60"]] };
+  const ended = { hasStarted: true, result: { kind: "failure", failure } };
+  partitions.progress = async () => ended as unknown as InvocationProgress;
+  const accept = partitions.reply;
+  partitions.reply = async (request) =>
+    ({ ...(await accept(request)), status: "previously-accepted" }) as never;
+
+  const { content } = (await send(ECHO)).result;
+
+  expect(content.map(({ text }: { text: string }) => text)).toEqual([
+    "The call failed with code 429: spent",
+    expect.stringContaining("an earlier call with the same arguments"),
+  ]);
+});
+
+test("a paused call is not said to be running", async () => {
+  const { send, partitions } = open();
+  partitions.progress = async ({ known }) => {
+    if (known !== undefined) throw new ServerError("PARTITION_UNAVAILABLE", "no leader");
+    return { state: "paused" } as InvocationProgress;
+  };
+
+  expect((await send(ECHO)).result).toMatchObject({
+    content: [{ text: expect.stringContaining("until an operator resumes it") }],
+    structuredContent: { status: "paused" },
   });
 });
 

@@ -110,6 +110,8 @@ test("the example is a call that the handler takes", () => {
       "/restate/scope/my-scope/call/Greeter/greet ",
     );
   }
+  const bare = { ...service("Service"), handlers: [{ name: "ping", input_description: "none" }] };
+  expect(exampleCurlCommand(url, [bare])).toBe(`curl -X POST ${url}/Greeter/ping`);
   expect(exampleCurlCommand(url, [])).toBeUndefined();
 });
 
