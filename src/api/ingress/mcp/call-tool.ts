@@ -1,6 +1,6 @@
 /** Turns a tool call into an ordinary call, and serves `wait_for_result`. */
 import type { CallToolRequestParams } from "@modelcontextprotocol/server";
-import { JsonText, parseJsonWithLongNumbers } from "#base/json-text";
+import { JsonText } from "#base/json-text";
 import { ServerError } from "#core/errors/index";
 import { type Header, traceContextOf } from "#core/model/index";
 import { WAIT_TOOL } from "#core/model/tools";
@@ -9,8 +9,10 @@ import type { RegisteredTool } from "#runtime/schema/tools";
 import {
   type AdmittedCall,
   admitCall,
+  buildCallCommand,
   type CallContent,
   prepareCall,
+  submitCall,
 } from "#runtime/submit/enter-call";
 import { buildHandlerHeaders, findTraceParent } from "#runtime/submit/header-fields";
 import { handlerNotFound, IngressError, invalidArgument } from "#runtime/submit/ingress-error";
@@ -28,6 +30,8 @@ import { followCall, waitAtMost } from "./waits.ts";
 
 /** These headers describe the message instead of the input, or have a token for this route. */
 const WITHHELD = new Set(["authorization", "content-length", "content-type"]);
+/** After these errors, a call may or may not have been stored. */
+const DOUBTFUL = new Set(["PARTITION_UNAVAILABLE", "PARTITION_NOT_LEADER", "SHUTTING_DOWN"]);
 const EARLIER_RUN =
   "The workflow had already been started with this key. This answer is about that run, and " +
   "the input of this call was not used. Another run needs another key.";
@@ -108,15 +112,17 @@ async function startCall(
   if (admission?.refuses("client")) throw overloadedError();
   const content = contentOf(admitted, payload, call, asked);
   if (entry.retentionWithKey.completionMs === 0) return await callUnkept(admitted, content, asked);
-  const send = prepareCall(admitted, content, environment);
+  const command = buildCallCommand(admitted, content, environment);
+  const { id, target } = command.request;
+  const makeHandle = () => createHandle({ id, scope, madeAtMs: clock.nowMs() }, sign);
   await admission?.enterCall(payload.length);
-  const reply = await send();
-  const { invocationId: id } = reply;
-  const { target } = admitted;
+  const reply = await submitCall(command, environment, content.caller).catch((error: unknown) => {
+    const isDoubtful = error instanceof IngressError && DOUBTFUL.has(error.code);
+    throw isDoubtful ? unknownOutcome(error, makeHandle()) : error;
+  });
   if (reply.kind === "result") return outcomeAnswer({ id, target, call: reply }, asked);
   const state = await followCall(id, endMs - clock.monotonicMs(), asked);
-  const handle = createHandle({ id, scope, madeAtMs: clock.nowMs() }, sign);
-  const answer = outcomeAnswer({ id, target, call: state, handle }, asked);
+  const answer = outcomeAnswer({ id, target, call: state, handle: makeHandle() }, asked);
   if (reply.status !== "previously-accepted") return answer;
   if (target.handlerType === "workflow") return withNote(answer, EARLIER_RUN);
   return state?.result?.kind === "failure" ? withNote(answer, EARLIER_FAILURE) : answer;
@@ -175,9 +181,14 @@ function idempotencyKeyOf(tool: RegisteredTool, asked: McpRequest, sign: Sign): 
     return needsKey ? Buffer.from(environment.random.nextBytes(16)).toString("hex") : undefined;
   }
   const { proof = "open", name = "" } = request.pass?.identity ?? {};
-  const given = parseJsonWithLongNumbers(argumentsTextOf(body));
+  const given = JSON.parse(argumentsTextOf(body), keepDigits);
   // The hash is keyed, since idempotency keys are stored unencrypted and arguments can be guessed.
   return sign(printSorted(["once", tool.name, proof, name, scope, given]));
+}
+
+/** Keeps the text of a number that a double may not hold, since the handler gets all digits. */
+function keepDigits(_name: string, value: unknown, { source = "" }: { source?: string } = {}) {
+  return typeof value === "number" && /e|.{16}/i.test(source) ? new JsonText(source) : value;
 }
 
 function printSorted(value: unknown): string {
@@ -209,9 +220,16 @@ async function waitForResult(
   return outcomeAnswer({ id, target: progress.target, call: state, handle }, asked);
 }
 
+function unknownOutcome({ code }: IngressError, handle: string): IngressError {
+  const text =
+    "Stet cannot reach this call now, and cannot tell whether it has started. Repeat it only " +
+    `if ${WAIT_TOOL} knows no call with the handle ${handle}`;
+  return new IngressError(code, text);
+}
+
 function unknownHandle(): IngressError {
   const text =
     "No call has this handle. Check that you have copied it exactly. Otherwise its result is no " +
-    "longer kept, or it was cancelled before it started";
+    "longer kept, or it has never started";
   return new IngressError("INVOCATION_NOT_FOUND", text);
 }

@@ -21,9 +21,9 @@ function toolOf(name: string, service: "Echo" | "Obj", jsonSchema: object): Regi
   return { name, once: false, service: own, handler };
 }
 
-function open(result: string | Uint8Array = "1") {
+function open(result: string | Uint8Array = "1", once = false) {
   const echo = toolOf("echo", "Echo", { type: "object", properties: { any: true } });
-  const mcp = mcpServicesOf([toolOf("key", "Obj", { ...TREE, $defs }), echo]);
+  const mcp = mcpServicesOf([toolOf("key", "Obj", { ...TREE, $defs }), { ...echo, once }]);
   const harness = new Harness({ environment: { mcp } });
   const ended = { result: { kind: "success", value: Buffer.from(result) } };
   harness.partitions.progress = async () => ended as unknown as InvocationProgress;
@@ -157,6 +157,22 @@ test("a repeat that gets a stored failure says so, and does not advise another",
   ]);
 });
 
+test.each([
+  ["1.50", "1.5", 1],
+  ["0.10000000000000000001", "0.10000000000000000002", 2],
+  ["1e400", "null", 2],
+])("with once, the arguments %s and %s make %i calls", async (one, other, count) => {
+  const { send, partitions } = open("1", true);
+  const keys = new Set<string | undefined>();
+
+  for (const text of [one, other]) {
+    await send(call("echo", { any: [0] }).replace("[0]", text));
+    keys.add(partitions.lastInvocation.idempotencyKey);
+  }
+
+  expect(keys.size).toBe(count);
+});
+
 test("a paused call is not said to be running", async () => {
   const { send, partitions } = open();
   partitions.progress = async ({ known }) => {
@@ -170,7 +186,7 @@ test("a paused call is not said to be running", async () => {
   });
 });
 
-test("without a leader, only a call that is durable gets a handle", async () => {
+test("without a leader, only a call that is durable is said to run", async () => {
   const { send, partitions } = open();
   const fail = () => Promise.reject(new ServerError("PARTITION_UNAVAILABLE", "no leader"));
 
@@ -179,7 +195,7 @@ test("without a leader, only a call that is durable gets a handle", async () => 
 
   partitions.reply = fail;
   expect((await send(ECHO)).result).toEqual({
-    content: [{ type: "text", text: expect.stringContaining("PARTITION_UNAVAILABLE") }],
+    content: [{ type: "text", text: expect.stringMatching(/^PARTITION_UNAVAILABLE.*handle inv_/) }],
     isError: true,
   });
 });
