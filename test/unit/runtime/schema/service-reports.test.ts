@@ -90,7 +90,7 @@ describe("a name without effect", () => {
     const { warnings } = reportOf(jobs({ "stet.colour": "red", stetson: "hat", limit: "api" }));
 
     expect(warnings).toEqual([
-      expect.stringMatching(/colour.* The names are stet.limit, .*about$/),
+      expect.stringMatching(/colour.* The names are stet.limit, .*tool.once$/),
     ]);
   });
 
