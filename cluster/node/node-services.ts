@@ -94,7 +94,11 @@ export async function drainLeadership(options: LeadershipDrainOptions): Promise<
       const successor = bestOf(fit, replica.group, options);
       return successor === undefined ? [] : [{ replica, successor }];
     });
-    if (open.length === 0 || nowMs >= endMs) return;
+    // A replica whose core has stepped down tells its state machine only in the next turn.
+    const isSteppingDown = led.some(
+      ({ replica }) => replica.isLeader && replica.status().role !== "leader",
+    );
+    if ((open.length === 0 && !isSteppingDown) || nowMs >= endMs) return;
     for (const { replica, successor } of open) {
       if (nowMs - (requestedAtMs.get(replica.group) ?? Number.NEGATIVE_INFINITY) < REPEAT_MS)
         continue;
