@@ -49,8 +49,8 @@ const BUSY_MS_MIN = 5_000;
 /**
  * Implements the node transport over gRPC streams, with one connection per peer and direction.
  *
- * All frames for a peer from one event loop turn are sent as one message. A node without
- * peers neither loads grpc-js nor opens connections.
+ * All frames for a peer from one event loop turn are sent as one message. A node without peers
+ * neither loads grpc-js nor opens connections.
  */
 export class GrpcNodeTransport implements NodeTransport {
   readonly #options: NodeTransportOptions;

@@ -80,8 +80,8 @@ export class PeerOutput {
 
   /** Returns false if the message is dropped. */
   queueMessage(group: number, message: Message): boolean {
-    // Otherwise large entries of many Raft groups would evict each other forever. Raft resends the
-    // dropped entries after the queued ones are sent.
+    // In a long queue, large entries of many Raft groups would evict each other forever. So new
+    // ones are dropped, and Raft resends them after the queued ones are sent.
     if (message.entries.length > 0 && this.raft.queuedBytes >= CROWDED_BYTES) return false;
     writeRaftMessage(this.raft.writer, group, message);
     if (URGENT.has(message.type)) this.raft.addedUrgent();
@@ -142,7 +142,9 @@ export class PeerOutput {
     const [stream, raft, responses] = [this.#shared, this.#raftBatch, this.#responses];
     const writer = this.#writer;
     this.#raftBatch = this.#responses = undefined;
-    if (raft !== undefined) writer.writeRaw(raft.bytes);
+    // A message with only Raft's batch needs no copy.
+    const alone = responses === undefined && this.#requests === undefined ? raft : undefined;
+    if (raft !== undefined && alone === undefined) writer.writeRaw(raft.bytes);
     if (responses !== undefined) writer.bytesField(CALL_TAGS.responses, responses.bytes);
     const requests = this.#writeRequests();
     this.#isBusy = true;
@@ -155,7 +157,7 @@ export class PeerOutput {
       this.flush();
     };
     // The rest of this turn goes into the next message, even if the socket takes this one at once.
-    stream?.write(writer.finishShared(), () => this.#deferTurn(goOn));
+    stream?.write(alone?.bytes ?? writer.finishShared(), () => this.#deferTurn(goOn));
   }
 
   /** Writes the next piece of the requests, and returns their batch if that was its last. */

@@ -4,6 +4,7 @@ import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
 import { type Frame, FrameParser } from "#http2/frame-parser";
 import { HeaderBlockWriter } from "#http2/header-block-writer";
 import { HpackDecoder } from "#http2/hpack-decoder";
+import { HPACK_STATIC_TABLE } from "#http2/hpack-static-table";
 import { OutputBuffer } from "#http2/output-buffer";
 import {
   CONNECTION_PREFACE,
@@ -22,7 +23,7 @@ export interface SingleStreamEvents {
   /** Gets the headers, and later the trailers. Messages are read only after it returns true. */
   onHeaders(fields: ReadonlyMap<string, string>): boolean;
   onMessage(bytes: Uint8Array): void;
-  /** Called once when the stream or its connection has ended, but not after `destroy`. */
+  /** Called once when the stream or its connection has ended, but not after `stop`. */
   onEnd(reason: string): void;
 }
 
@@ -37,14 +38,6 @@ const UNWRITTEN_BYTES_MAX = 8 * WINDOW_BYTES;
 const ONE_STREAM = [0xf5e7, 1] as const;
 const SETTINGS = encodeSettings([ONE_STREAM, [SETTING.INITIAL_WINDOW_SIZE, WINDOW_BYTES]]);
 const PREFACE = Buffer.from(CONNECTION_PREFACE, "latin1");
-/** The positions of these names in the static table of HPACK. */
-const PSEUDO_HEADERS: Readonly<Record<string, number>> = {
-  ":authority": 1,
-  ":method": 2,
-  ":path": 4,
-  ":scheme": 6,
-  ":status": 8,
-};
 const NOTHING = new Uint8Array(0);
 
 /** Returns whether the first bytes of a connection are those of a `SingleStream`. */
@@ -99,9 +92,8 @@ export class SingleStream implements FrameSink {
   sendHeaders(fields: Readonly<Record<string, string>>, isLast = false): void {
     const block = new HeaderBlockWriter();
     for (const [name, value] of Object.entries(fields)) {
-      const index = PSEUDO_HEADERS[name];
-      if (index === undefined) block.writeField(name, value);
-      else block.writeValue(index, value);
+      if (name.startsWith(":")) block.writeValue(staticIndexOf(name), value);
+      else block.writeField(name, value);
     }
     const position = this.#position;
     this.#output.writeHeaders(STREAM_ID, block.bytes, position);
@@ -252,6 +244,10 @@ export class SingleStream implements FrameSink {
     }
     return count;
   }
+}
+
+function staticIndexOf(name: string): number {
+  return HPACK_STATIC_TABLE.findIndex(([known]) => known === name);
 }
 
 /** Reads the size of a message from its prefix. */
