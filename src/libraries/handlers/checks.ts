@@ -30,13 +30,15 @@ export function printDuration(duration: Duration, name: string): string;
 export function printDuration(duration: Duration | undefined, name: string): string | undefined;
 export function printDuration(duration: Duration | undefined, name: string): string | undefined {
   if (duration === undefined) return undefined;
-  const ms = durationMs(duration);
+  const ms = typeof duration === "number" ? Number.NaN : durationMs(duration);
   if (ms >= 1 && ms <= Number.MAX_SAFE_INTEGER) return printCompactDuration(Math.round(ms));
   const units = Object.keys(UNIT_MS).join(", ");
   throw new TypeError(`${name} must be a duration such as { minutes: 5 }, in ${units}`);
 }
 
-export function durationMs(duration: Duration): number {
+/** Returns NaN for an unknown unit. */
+export function durationMs(duration: Duration | number): number {
+  if (typeof duration === "number") return duration;
   let ms = 0;
   for (const [unit, count = 0] of Object.entries<number | undefined>(duration)) {
     ms += UNIT_MS[unit as keyof Duration] * count;

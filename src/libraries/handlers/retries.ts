@@ -1,7 +1,6 @@
 /** Retries a step that has `maxRetryAttempts`, with each failure in the journal. */
 import {
   type Context,
-  type Duration,
   PauseError,
   RetryableError,
   TerminalError,
@@ -37,8 +36,9 @@ export function runnerOf(context: Context, retries: StepRetries, permit: Permit)
     if (retries.maxRetryAttempts === undefined) {
       return yield* wait(context.run(name, action, { ...retries, serde }));
     }
+    const policy = policyOf(retries, retries.maxRetryAttempts);
     for (let before: Progress | undefined; ; ) {
-      const once = () => recordFailure(context, { name, action, retries }, before);
+      const once = () => recordFailure(context, { name, action, policy }, before);
       try {
         return yield* wait(context.run(name, once, { maxRetryAttempts: 1, serde }));
       } catch (error) {
@@ -58,20 +58,20 @@ export function runnerOf(context: Context, retries: StepRetries, permit: Permit)
 interface Step<T> {
   readonly name: string;
   action(): Promise<T>;
-  readonly retries: StepRetries;
+  readonly policy: Policy;
 }
 
 /** Runs the action once. Its last failure stays as it is, since the SDK makes that terminal. */
 async function recordFailure<T>(
   context: Context,
-  { name, action, retries }: Step<T>,
+  { name, action, policy }: Step<T>,
   before: Progress = { failures: 0, refusals: 0, sinceMs: Date.now(), delayMs: 0 },
 ): Promise<T> {
   try {
     return await action();
   } catch (error) {
     if (error instanceof TerminalError || error instanceof PauseError) throw error;
-    const after = planRetry(error, retries, before);
+    const after = planRetry(error, policy, before);
     if (after === undefined) throw error;
     const message = errorMessage(error);
     context.console.warn(`The step "${name}" runs again in ${after.delayMs} ms: ${message}`);
@@ -79,21 +79,39 @@ async function recordFailure<T>(
   }
 }
 
-/** Returns undefined if no retry is left. The defaults are those of the SDK's `run`. */
-function planRetry(error: unknown, retries: StepRetries, before: Progress): Progress | undefined {
-  const { maxRetryAttempts = 1, maxRetryDuration = Infinity, retryIntervalFactor = 2 } = retries;
+type Policy = ReturnType<typeof policyOf>;
+
+/**
+ * The defaults are those of the SDK's `run`.
+ *
+ * @throws TypeError if an option is no number or no duration, which would bound nothing
+ */
+function policyOf(retries: StepRetries, attempts: number) {
+  const { maxRetryDuration = Infinity, retryIntervalFactor = 2 } = retries;
   const { initialRetryInterval = 50, maxRetryInterval = 10_000 } = retries;
-  const { failures, refusals, sinceMs } = before;
-  const isFree = error instanceof ProviderBusyError && refusals < FREE_REFUSALS_MAX;
-  const hasAttempts = isFree || failures + 1 < maxRetryAttempts;
-  if (!hasAttempts || Date.now() - sinceMs >= msOf(maxRetryDuration)) return undefined;
-  const grownMs = msOf(initialRetryInterval) * retryIntervalFactor ** (failures + refusals);
-  const asked = error instanceof RetryableError ? error.retryAfter : undefined;
-  const delayMs = asked === undefined ? Math.min(grownMs, msOf(maxRetryInterval)) : msOf(asked);
-  const counts = isFree ? { refusals: refusals + 1 } : { failures: failures + 1 };
-  return { ...before, ...counts, delayMs: Math.ceil(delayMs) };
+  const policy = {
+    maxRetryAttempts: attempts,
+    maxRetryDuration: durationMs(maxRetryDuration),
+    initialRetryInterval: durationMs(initialRetryInterval),
+    maxRetryInterval: durationMs(maxRetryInterval),
+    retryIntervalFactor,
+  };
+  const [wrong] = Object.entries(policy).find(([, value]) => !(value >= 0)) ?? [];
+  if (wrong === undefined) return policy;
+  throw new TypeError(
+    `A step has no valid ${wrong}. Give it a number, or { seconds: 5 } for a time`,
+  );
 }
 
-function msOf(duration: Duration | number): number {
-  return typeof duration === "number" ? duration : durationMs(duration);
+/** Returns undefined if no retry is left. */
+function planRetry(error: unknown, policy: Policy, before: Progress): Progress | undefined {
+  const { failures, refusals, sinceMs } = before;
+  const isFree = error instanceof ProviderBusyError && refusals < FREE_REFUSALS_MAX;
+  const hasAttempts = isFree || failures + 1 < policy.maxRetryAttempts;
+  if (!hasAttempts || Date.now() - sinceMs >= policy.maxRetryDuration) return undefined;
+  const grownMs = policy.initialRetryInterval * policy.retryIntervalFactor ** (failures + refusals);
+  const asked = error instanceof RetryableError ? error.retryAfter : undefined;
+  const delayMs = durationMs(asked ?? Math.min(grownMs, policy.maxRetryInterval));
+  const counts = isFree ? { refusals: refusals + 1 } : { failures: failures + 1 };
+  return { ...before, ...counts, delayMs: Math.ceil(delayMs) };
 }

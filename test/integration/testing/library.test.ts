@@ -246,6 +246,16 @@ describe("a step with maxRetryAttempts", () => {
     expect([await result, runs]).toEqual([expect.stringContaining("later"), 3]);
   });
 
+  test("does not run with a duration that it cannot read", async () => {
+    const options = { maxRetryAttempts: 9, maxRetryDuration: { secs: 5 } as never };
+
+    const result = await play("unread", (context) =>
+      context.step("ask", () => "ran", options).catch(String),
+    );
+
+    expect(result).toContain("no valid maxRetryDuration");
+  });
+
   test("neither pays nor counts a provider's 429", async () => {
     let runs = 0;
     const busy = { status: 429, headers: { "retry-after-ms": "1" } };
