@@ -1,4 +1,5 @@
 /** Builds an example `curl` command that the user can copy. */
+import { requiresScope } from "#core/api-types/tools";
 import type { RegisteredServiceInfo } from "#libraries/endpoint/registration";
 
 /** Maximum depth of nested objects in an example input. */
@@ -24,7 +25,7 @@ export function exampleCurlCommand(
   const [handler] = service?.handlers ?? [];
   if (service === undefined || handler === undefined) return undefined;
   const path = [service.name, ...(service.ty === "Service" ? [] : ["my-key"]), handler.name];
-  if (/confined|required/.test(service.metadata?.["stet.scope"] ?? "")) {
+  if (requiresScope(service)) {
     path.unshift("restate", "scope", "my-scope", "call");
   }
   const url = `${ingress}/${path.join("/")}`;

@@ -62,6 +62,6 @@ export function mcpClientSetupOf(
   };
 }
 
-function requiresScope({ metadata }: ServiceWithTools): boolean {
+export function requiresScope({ metadata }: Pick<ServiceWithTools, "metadata">): boolean {
   return /confined|required/.test(metadata?.["stet.scope"] ?? "");
 }

@@ -90,8 +90,8 @@ async function findTool(name: string, asked: McpRequest): Promise<RegisteredTool
 }
 
 /**
- * Sends the call, and then waits for its stored result. So a client gets a handle only for a call
- * that is durable, and a limit that refuses the call later stores the refusal for that handle.
+ * Sends the call, and then waits for its stored result. So a call is said to run only once it is
+ * durable, and a limit that refuses the call later stores the refusal for its handle.
  */
 async function startCall(
   tool: RegisteredTool,
