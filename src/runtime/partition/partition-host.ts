@@ -113,6 +113,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   /** Records that the leaders of this node have proposed and not applied yet. */
   readonly backlog: LogBacklog;
   readonly rules = new PartitionRuleCache();
+  readonly #busyShare = () => this.#options.peers.load?.().own ?? 0;
   #isClosed = false;
 
   constructor(options: PartitionHostOptions) {
@@ -131,7 +132,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       onFatal,
     });
     this.backlog = new LogBacklog(clock, () => this.#processors.values());
-    this.#digester = new Digester(options);
+    this.#digester = new Digester({ ...options, busyShare: this.#busyShare });
     this.#retained = new RetainedCounter(options);
     this.#compaction = new LogCompaction({
       ...options,
@@ -533,7 +534,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       ...this.#options,
       nodeId: peers.nodeId,
       digestIntervalMs: this.#options.digestIntervalMs ?? DIGEST_INTERVAL_MS,
-      busyShare: () => peers.load?.().own ?? 0,
+      busyShare: this.#busyShare,
       metrics: this.#metrics,
       changes: this.#changes,
       ...createSharedLeaderBudgets(this.#options),

@@ -8,16 +8,26 @@ export interface DigesterOptions {
   readonly engine: KeyValueEngine;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
+  /** Returns the load of this node, from 0 to 1. */
+  busyShare(): number;
 }
 
 /** Pause after every few hundred rows, so computing a digest uses about a tenth of a core. */
 const PAUSE_MS = 20;
+/**
+ * A node that is busier than `share` pauses for longer, so that its calls go first. It does so at
+ * most `countMax` times while digests are waiting, since the leaders wait only for a limited time.
+ */
+const BUSY = { share: 0.5, pauseMs: 250, countMax: 480 };
 
 /** Computes digests of the partitions of a node, one at a time, in the background. */
 export class Digester {
   readonly #options: DigesterOptions;
   #last: Promise<unknown> = Promise.resolve();
-  #isClosed = false;
+  #waitingCount = 0;
+  /** The number of long pauses since no digest was waiting. */
+  #longPauses = 0;
+  readonly #closing = new AbortController();
 
   constructor(options: DigesterOptions) {
     this.#options = options;
@@ -28,30 +38,37 @@ export class Digester {
    * rejects: resolves with undefined if it fails or the node stops.
    */
   compute(partitionId: number): Promise<string | undefined> {
-    if (this.#isClosed) return Promise.resolve(undefined);
+    const { signal } = this.#closing;
+    if (signal.aborted) return Promise.resolve(undefined);
     const { engine, logger } = this.#options;
     const snapshot = engine.snapshot();
+    if (this.#waitingCount++ === 0) this.#longPauses = 0;
     const computed = this.#last
       .then(() => partitionDigest(snapshot, partitionId, () => this.#pause()))
       .catch((error: unknown) => {
-        if (!this.#isClosed) {
+        if (!signal.aborted) {
           logger.warn("No digest of a partition", { partition: partitionId, error });
         }
         return undefined;
       })
-      .finally(() => snapshot.release());
+      .finally(() => {
+        this.#waitingCount--;
+        return snapshot.release();
+      });
     this.#last = computed;
     return computed;
   }
 
   /** Aborts the running computation, and resolves when the engine is no longer being read. */
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closing.abort();
     await this.#last;
   }
 
-  #pause(): Promise<void> {
-    if (this.#isClosed) return Promise.reject(new Error("The node stops"));
-    return sleep(this.#options.scheduler, PAUSE_MS);
+  async #pause(): Promise<void> {
+    const { scheduler, busyShare } = this.#options;
+    const isLong = busyShare() > BUSY.share && this.#longPauses++ < BUSY.countMax;
+    await sleep(scheduler, isLong ? BUSY.pauseMs : PAUSE_MS, this.#closing.signal);
+    this.#closing.signal.throwIfAborted();
   }
 }
