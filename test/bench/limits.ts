@@ -22,7 +22,7 @@ const SIDES = ["Free", "Limited"] as const;
 const TURN_CALLS = 1_000;
 const TURN_MS_MAX = 60_000;
 /** The node writes a turn's rows within this time, so they do not count for the next turn. */
-const SETTLE_MS = 200;
+const SETTLE_MS = 600;
 const DEPLOYMENT_PORT_OFFSET = 8;
 
 const PAIRS: Readonly<Record<Pair, (side: Side) => Requests>> = {

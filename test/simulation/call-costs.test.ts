@@ -44,7 +44,7 @@ const BUDGETS: readonly (Record<Workload, Counts> & { readonly nodes: number })[
 /** All clients call at the same moment, so that their records can share messages and writes. */
 const CLIENTS = 60;
 /** The nodes store the rows of a call within this time. */
-const FLUSH_MS = 200;
+const FLUSH_MS = 600;
 
 const PATHS = {
   plain: () => "/Program/run",

@@ -51,10 +51,10 @@ export class StoreFlusher {
 
   /**
    * Writes everything that was changed before the call, in all partitions or in those of a group.
-   * Rejects with the engine's error; the process must then stop, since what was collected is only
-   * in the log.
+   * Resolves with the number of rows. Rejects with the engine's error; the process must then stop,
+   * since what was collected is only in the log.
    */
-  async flush(group?: FlushGroup): Promise<void> {
+  async flush(group?: FlushGroup): Promise<number> {
     while (this.#writing !== undefined) await this.#writing;
     const dirty: PartitionStore[] = [];
     for (const store of this.#stores) {
@@ -63,11 +63,12 @@ export class StoreFlusher {
       const isSelected = group === undefined || store.partitionId % group.count === group.index;
       if (isSelected && store.dirtyCount > 0) dirty.push(store);
     }
-    if (dirty.length === 0) return;
+    if (dirty.length === 0) return 0;
     const batch = new WriteBatch();
     for (const store of dirty) store.collect(batch);
     this.#writing = this.#write(batch, dirty);
     await this.#writing;
+    return batch.count;
   }
 
   async #write(batch: WriteBatch, stores: readonly PartitionStore[]): Promise<void> {

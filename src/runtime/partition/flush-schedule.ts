@@ -12,13 +12,17 @@ export interface FlushScheduleOptions {
   onFatal(error: Error): void;
 }
 
-/** Longest time that applied records stay unflushed. The log keeps them durable meanwhile. */
-const FLUSH_DELAY_MS = 160;
 /**
- * Partitions are split into this many groups, which flush in rotation within `FLUSH_DELAY_MS`, so
- * the event loop does not block on the rows of all partitions at once.
+ * Partitions are split into this many groups, which flush in rotation, so the event loop does not
+ * block on the rows of all partitions at once.
  */
 const FLUSH_GROUPS = 8;
+/**
+ * A rotation aims at this many rows, within these times. The log keeps the records durable
+ * meanwhile. A longer rotation saves the rows of calls that end within it, but the objects of more
+ * rows would outlive V8's young generation.
+ */
+const ROTATION = { rows: 2_400, msMin: 160, msMax: 480 };
 /** Number of unwritten records that triggers an immediate flush of all partitions. */
 const FLUSH_RECORDS = 8_000;
 /**
@@ -45,6 +49,9 @@ export class FlushSchedule {
   /** Bytes of unwritten records, by flush group. */
   readonly #unwrittenBytes = new Array<number>(FLUSH_GROUPS).fill(0);
   #group = 0;
+  #rotationMs = ROTATION.msMax;
+  /** The rows that were written since the current rotation began. */
+  #rotationRows = 0;
   #timer: ScheduledCall | undefined;
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
@@ -110,12 +117,19 @@ export class FlushSchedule {
   }
 
   #startTimer(): ScheduledCall {
-    return this.#options.scheduler.after(FLUSH_DELAY_MS / FLUSH_GROUPS, () => {
+    return this.#options.scheduler.after(Math.round(this.#rotationMs / FLUSH_GROUPS), () => {
       this.#timer = undefined;
       this.#group = (this.#group + 1) % FLUSH_GROUPS;
+      if (this.#group === 0) this.#adaptRotation();
       this.#running ??= this.#flushOnce({ index: this.#group, count: FLUSH_GROUPS });
       if (this.#unwritten > 0 && !this.#isClosed) this.#timer = this.#startTimer();
     });
+  }
+
+  #adaptRotation(): void {
+    const fittingMs = (this.#rotationMs * ROTATION.rows) / this.#rotationRows;
+    this.#rotationMs = Math.min(Math.max(fittingMs, ROTATION.msMin), ROTATION.msMax);
+    this.#rotationRows = 0;
   }
 
   async #flushOnce(group?: FlushGroup): Promise<void> {
@@ -124,7 +138,8 @@ export class FlushSchedule {
       const before = this.#unwritten;
       const bytes = this.#unwrittenBytes.slice();
       const startMs = clock.monotonicMs();
-      await flusher.flush(group);
+      const rows = await flusher.flush(group);
+      this.#rotationRows += rows;
       if (before > 0) writeDuration.observe((clock.monotonicMs() - startMs) / 1_000);
       this.#unwritten = flusher.unwrittenRecords;
       for (const [index, written] of bytes.entries()) {

@@ -9,7 +9,7 @@ function slowStore(): { schedule: FlushSchedule; writes: (() => void)[] } {
   const writes: (() => void)[] = [];
   const schedule = new FlushSchedule({
     flusher: {
-      flush: () => new Promise<void>((resolve) => writes.push(resolve)),
+      flush: () => new Promise<number>((resolve) => writes.push(() => resolve(0))),
       unwrittenRecords: 0,
       isBlocked: false,
     } as unknown as StoreFlusher,
@@ -57,4 +57,38 @@ test("large records make the stores be written, and those that follow wait for i
   await held;
   expect(schedule.noteApplied(1, 1, MEBIBYTE)).toBeUndefined();
   expect(writes).toHaveLength(2);
+});
+
+/** Returns how often the stores are written in the second half of 20 s, under a steady load. */
+async function flushesUnder(rowsPerSecond: number): Promise<number> {
+  let [nowMs, flushedAtMs, count] = [0, 0, 0];
+  const timers: { readonly delayMs: number; run(): void }[] = [];
+  const flush = async () => {
+    const rows = ((nowMs - flushedAtMs) * rowsPerSecond) / 1_000;
+    flushedAtMs = nowMs;
+    if (nowMs >= 10_000) count++;
+    return rows;
+  };
+  const schedule = new FlushSchedule({
+    flusher: { flush, unwrittenRecords: 1, isBlocked: false } as unknown as StoreFlusher,
+    scheduler: {
+      after: (delayMs, run) => ({ cancel() {}, length: timers.push({ delayMs, run }) }),
+    },
+    clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
+    writeDuration: { observe: () => undefined },
+    onFatal: (error) => expect.fail(error.message),
+  });
+  await schedule.noteApplied(0, 1, 100);
+  for (let timer = timers.shift(); timer !== undefined && nowMs < 20_000; timer = timers.shift()) {
+    nowMs += timer.delayMs;
+    timer.run();
+    await new Promise(setImmediate);
+  }
+  return Math.round(count / 10);
+}
+
+test("the stores are written more often the more rows change, from 17 to 50 times a second", async () => {
+  const rates = [10, 5_000, 10_000, 15_000, 100_000];
+
+  expect(await Promise.all(rates.map(flushesUnder))).toEqual([17, 17, 33, 50, 50]);
 });
