@@ -11,3 +11,13 @@ export function copyBytes(source: Uint8Array, start: number, end: number): Uint8
   else for (let i = 0; i < copy.length; i++) copy[i] = source[start + i] as number;
   return copy;
 }
+
+/**
+ * Returns bytes that may be kept for long. A small view, such as one of a network packet, is
+ * copied, since it would keep its whole buffer alive.
+ */
+export function compactBytes(bytes: Uint8Array): Uint8Array {
+  const { length } = bytes;
+  const isCompact = length > ON_HEAP_BYTES_MAX && bytes.buffer.byteLength < 2 * length;
+  return isCompact ? bytes : copyBytes(bytes, 0, length);
+}

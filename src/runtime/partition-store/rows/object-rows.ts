@@ -1,3 +1,4 @@
+import { compactBytes } from "#base/copy-bytes";
 import type { InvocationId } from "#core/model/index";
 import type { GroupedCallsOfKey } from "#core/state-machine/groups/group-row";
 import type {
@@ -236,7 +237,7 @@ export class ObjectRows implements ObjectTables {
       return;
     }
     this.#noteRows(instance, key);
-    this.#states.set(instance, key, value);
+    this.#states.set(instance, key, compactBytes(value));
   }
 
   clearState(instance: string): void {
@@ -290,7 +291,10 @@ export class ObjectRows implements ObjectTables {
   setPromise(instance: string, key: string, promise: PromiseStatus): void {
     this.#knowEmpty(instance, this.#promises);
     this.#noteRows(instance, undefined);
-    this.#promises.set(instance, key, promise);
+    const { result } = promise;
+    const kept =
+      result?.kind === "success" ? { ...result, value: compactBytes(result.value) } : result;
+    this.#promises.set(instance, key, { ...promise, result: kept });
   }
 
   clearPromises(instance: string): void {

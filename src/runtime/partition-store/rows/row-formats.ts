@@ -1,5 +1,6 @@
 /** Defines how invocation statuses and the rows of keyed instances are cached and stored. */
 
+import { ON_HEAP_BYTES_MAX } from "#base/copy-bytes";
 import {
   bool,
   decode,
@@ -19,7 +20,7 @@ import type { GroupedCallsOfKey } from "#core/state-machine/groups/group-row";
 import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
 import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { CacheBudgets } from "../cache/cache-budgets.ts";
-import { instancePrefix, invocationKey, TABLES, tablePrefix } from "../keys.ts";
+import { concat, instancePrefix, invocationKey, TABLES, tablePrefix } from "../keys.ts";
 import type { RowGroupFormat } from "../tables/group-table.ts";
 import type { QueueFormat } from "../tables/queue-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
@@ -147,7 +148,8 @@ export function stateFormat(
     budget,
     weigh: (value) => value.length,
     prefix: (instance) => instancePrefix(table, instance),
-    encode: (value) => value,
+    // The engine would move a small value off V8's heap, which costs more than a copy.
+    encode: (value) => (value.length > ON_HEAP_BYTES_MAX ? value : concat(value)),
     decode: (bytes) => bytes,
   };
 }

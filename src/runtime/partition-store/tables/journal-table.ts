@@ -1,5 +1,4 @@
-import { copyBytes } from "#base/copy-bytes";
-import { POOLED_BYTES_MAX } from "#base/pooled-bytes";
+import { compactBytes } from "#base/copy-bytes";
 import { encodeToSharedChunk } from "#base/wire-codec";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
@@ -363,7 +362,7 @@ export class JournalTable {
       for await (const { first, entries } of rows) {
         if (first > selection.next) break;
         // Entries that were written during the read are still in `recent`, so leave them out here.
-        selection.add(entries.slice(0, recentFrom - first), first, withCopiedBody);
+        selection.add(entries.slice(0, recentFrom - first), first, withCompactBody);
         if (!selection.needsBelow(recentFrom)) break;
       }
       if (journal.isRemoved) return;
@@ -455,9 +454,8 @@ export class JournalTable {
     const written = recent.slice(0, writtenLength - recentFrom);
     if (this.#isLong(journal)) this.#earlier.delete(journal.name);
     else {
-      if (recentFrom === 0 && written[0] !== undefined) written[0] = withOwnMemory(written[0]);
       const earlier = recentFrom === 0 ? this.#startEarlier(journal) : this.#earlierOf(journal);
-      if (earlier !== undefined) this.#keepEarlier(earlier, written);
+      if (earlier !== undefined) this.#keepEarlier(earlier, written.map(withCompactBody));
     }
     journal.earlierAtMs = written.at(-1)?.appendedAtMs ?? journal.earlierAtMs;
     journal.recent = recent.slice(written.length);
@@ -465,16 +463,8 @@ export class JournalTable {
   }
 }
 
-/**
- * Copies a small input, since it shares a buffer with other data that the cache must not keep
- * alive.
- */
-function withOwnMemory(entry: JournalEntry): JournalEntry {
-  return entry.body.length <= POOLED_BYTES_MAX ? withCopiedBody(entry) : entry;
-}
-
-function withCopiedBody(entry: JournalEntry): JournalEntry {
-  return { ...entry, body: copyBytes(entry.body, 0, entry.body.length) };
+function withCompactBody({ type, body, appendedAtMs }: JournalEntry): JournalEntry {
+  return { type, body: compactBytes(body), appendedAtMs };
 }
 
 export interface JournalTableOptions {

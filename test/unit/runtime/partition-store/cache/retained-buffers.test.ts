@@ -1,0 +1,47 @@
+// A follower's records are views of network packets. A cache that kept such a view would hold the
+// whole packet, but count only the value.
+import { expect, test } from "vitest";
+import { decodeRecord, encodeRecord } from "#core/records/command-codec";
+import type { Command } from "#core/state-machine/index";
+import { START_MS, TestPartition } from "#fixtures/partition";
+import { command, invoke, local, workflowTarget } from "#fixtures/partition-commands";
+
+const PACKET_BYTES = 64 * 1024;
+const ID = local("order");
+
+function receivedInPacket(sent: Command): Command {
+  const record = encodeRecord({ timeMs: START_MS, command: sent });
+  const packet = new Uint8Array(PACKET_BYTES);
+  packet.set(record);
+  return decodeRecord(packet.subarray(0, record.length)).command;
+}
+
+test.for([1, 300, 5_000])("cached values of %i bytes do not keep their packets", async (size) => {
+  const partition = await TestPartition.open();
+  const value = new Uint8Array(size).fill(7);
+  const result = { kind: "success", value } as const;
+  await partition.apply(receivedInPacket(invoke(ID, { target: workflowTarget(), payload: value })));
+  const events = [
+    command({ kind: "set-state", key: "state", value }),
+    command({ kind: "complete-promise", key: "promise", completionId: 1, result }),
+  ];
+  const token = partition.store.appliedIndex;
+
+  await partition.apply(
+    receivedInPacket({ kind: "attempt-event", invocationId: ID, token, events }),
+  );
+  await partition.flush();
+
+  const instance = `/${workflowTarget().service}/k`;
+  const state = partition.store.objects.stateValue(instance, "state");
+  const promised = partition.store.objects.promise(instance, "promise")?.result;
+  const bodies = partition.store.journals.view(ID).entries.map(({ body }) => body);
+  expect([state, promised, bodies.length]).toEqual([value, result, 4]);
+  for (const kept of [
+    state,
+    promised?.kind === "success" ? promised.value : undefined,
+    ...bodies,
+  ]) {
+    expect(kept?.buffer.byteLength).toBeLessThanOrEqual(2 * (kept?.length ?? 0));
+  }
+});
