@@ -74,7 +74,11 @@ const ID_BYTES = 24;
 
 /** Returns the prefix of all keys of one table. */
 export function tablePrefix(partitionId: number, table: number): Uint8Array {
-  return Uint8Array.of(partitionId >>> 8, partitionId & 0xff, table);
+  const prefix = new Uint8Array(TABLE_PREFIX_BYTES);
+  prefix[0] = partitionId >>> 8;
+  prefix[1] = partitionId & 0xff;
+  prefix[2] = table;
+  return prefix;
 }
 
 /** Returns the key prefix of each table of a partition. */
@@ -261,6 +265,14 @@ export function readInstanceKey(key: Uint8Array): {
   const start = TABLE_PREFIX_BYTES + 12;
   const end = start + readUint32(key, TABLE_PREFIX_BYTES + 8);
   return { instance: decoder.decode(key.subarray(start, end)), rest: key.subarray(end) };
+}
+
+/** Returns a prefix followed by the UTF-8 form of a text. */
+export function prefixedTextKey(prefix: Uint8Array, text: string): Uint8Array {
+  const key = allocateFromSharedChunk(prefix.length + utf8Length(text));
+  key.set(prefix);
+  writeUtf8(text, key, prefix.length);
+  return key;
 }
 
 /** UTF-8 form of a text, for the end of a key. */

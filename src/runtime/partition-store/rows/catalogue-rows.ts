@@ -13,6 +13,7 @@ import {
   concat,
   keyAfter,
   prefixEnd,
+  prefixedTextKey,
   readTextKey,
   readUint64,
   TABLES,
@@ -136,7 +137,7 @@ export class ObjectCatalogueRows implements CatalogueTables {
   }
 
   #valuesKey(name: string): Uint8Array {
-    return concat(tablePrefix(this.#partitionId, TABLES.objectValues), textKey(name));
+    return prefixedTextKey(tablePrefix(this.#partitionId, TABLES.objectValues), name);
   }
 
   addEntry(entry: IndexEntry): void {
@@ -192,7 +193,7 @@ export class ObjectCatalogueRows implements CatalogueTables {
   }
 
   #queuePrefix(service: string): Uint8Array {
-    return concat(tablePrefix(this.#partitionId, TABLES.objectQueue), textKey(`${service}/`));
+    return prefixedTextKey(tablePrefix(this.#partitionId, TABLES.objectQueue), `${service}/`);
   }
 
   #queueKey(service: string, { timeMs, instance }: ExpiryQueueEntry): Uint8Array {

@@ -2,6 +2,8 @@
  * Keys of the index of objects. Their parts are strings with one character per byte, so they
  * compare like the keys and can be sent as JSON.
  */
+import { allocateFromSharedChunk } from "#base/shared-bytes";
+import { utf8Length } from "#base/utf8";
 import { splitServiceInstanceKey } from "#core/model/index";
 import { type IndexValue, UNREADABLE_INDEX_VALUE } from "#core/model/services/object-settings";
 import { concat, TABLES, tablePrefix, uint64Key } from "../keys.ts";
@@ -22,7 +24,10 @@ const END_OF_TEXT = "\0\0";
  */
 const UNREADABLE_VALUE = `${TAGS.null}\x01`;
 
-const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
+function asBytes(text: string): string {
+  const isAscii = utf8Length(text) === text.length;
+  return isAscii ? text : Buffer.from(text).toString("latin1");
+}
 
 /**
  * Encodes a value so that byte order is sort order. No encoding is a prefix of another, except that
@@ -76,5 +81,9 @@ export function indexFieldPrefix(partitionId: number, field: number): Uint8Array
 }
 
 export function indexEntryKey(prefix: Uint8Array, space: string, position: string): Uint8Array {
-  return concat(prefix, Buffer.from(`${space}\0${position}`, "latin1"));
+  const text = `${space}\0${position}`;
+  const key = allocateFromSharedChunk(prefix.length + text.length);
+  key.set(prefix);
+  for (let i = 0; i < text.length; i++) key[prefix.length + i] = text.charCodeAt(i);
+  return key;
 }

@@ -73,6 +73,8 @@ const KIND_AT = OWNER_AT + 24;
 const RUN_AT = KIND_AT + 5;
 
 function partsOf(timer: AnyTimer): Parts {
+  // Every call ends with such a timer, and the loop below is slow.
+  if (timer.kind === "completion") return { owner: timer.invocationId, number: 0, run: 0 };
   const parts: Record<string, unknown> = { owner: "", number: 0, run: 0 };
   const fields: Readonly<Record<string, string>> = KINDS[timer.kind].fields;
   for (const field in fields) parts[fields[field] as string] = timer[field as "timeMs"];

@@ -6,7 +6,7 @@ import {
   NEW_CACHED_UNIT_FLAGS,
   WriteBehindCache,
 } from "../cache/write-behind-cache.ts";
-import { concat, keyAfter, prefixEnd, readTextKey, textKey } from "../keys.ts";
+import { keyAfter, prefixEnd, prefixedTextKey, readTextKey } from "../keys.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -209,7 +209,7 @@ export class RowGroupTable<V> {
 
   async #loadRow(parent: string, key: string): Promise<void> {
     const group = this.#group(parent);
-    const rowKey = concat(this.#prefixOf(group), textKey(key));
+    const rowKey = prefixedTextKey(this.#prefixOf(group), key);
     await this.#cache.read(group, async () =>
       this.#learn(group, key, await this.#reader.get(rowKey)),
     );
@@ -331,7 +331,7 @@ export class RowGroupTable<V> {
     // A row that is marked as changed but is not cached had its change rolled back. Skip it, or it
     // would be deleted.
     if (value === undefined && !isWhole && !rows.has(key)) return;
-    const rowKey = concat(this.#prefixOf(group), textKey(key));
+    const rowKey = prefixedTextKey(this.#prefixOf(group), key);
     if (value === undefined) batch.delete(rowKey);
     else batch.put(rowKey, this.#format.encode(value));
   }
