@@ -1,21 +1,19 @@
 import { errorMessage } from "#base/error-message";
 import { deferToNextLoopTurn } from "#cluster";
 import { formatAllows } from "#core/records/formats";
-import { createStreamBatchScheduler } from "#runtime/streams/batch-pace";
 import { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
 /** Opens the service that writes and reads streams, and creates the keys that sign tokens. */
 export function openStreams(parts: NodeParts) {
   const { host, world, configuration, cluster, keys } = parts;
-  const defer = world.cluster.platform?.defer ?? deferToNextLoopTurn;
   const service = new StreamService({
     host,
     bounds: configuration.streams.bounds,
     clock: world.clock,
     scheduler: world.scheduler,
     random: world.random,
-    defer: createStreamBatchScheduler({ clock: world.clock, scheduler: world.scheduler, defer }),
+    defer: world.cluster.platform?.defer ?? deferToNextLoopTurn,
     format: () => cluster.format,
     encryption: () => keys?.encryption,
     isHeld: () => parts.released()?.size === 0,

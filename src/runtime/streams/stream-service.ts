@@ -29,6 +29,7 @@ import {
 } from "#runtime/partition/inspection/stream-query";
 import { clusterPausedError } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
+import { StreamBatchPacer } from "./batch-pace.ts";
 import { findStreamNameUpgradeProblem } from "./early-names.ts";
 import {
   isUtf8ContinuationByte,
@@ -104,6 +105,7 @@ const IDS_MAX = 20_000;
  */
 export class StreamService {
   readonly #options: StreamServiceOptions;
+  readonly #pacer: StreamBatchPacer;
   readonly #writeQueues = new Map<number, StreamWriteQueue>();
   readonly #ids = new Map<string, InvocationId>();
   readonly #touching = new Map<InvocationId, Promise<unknown>>();
@@ -113,6 +115,7 @@ export class StreamService {
 
   constructor(options: StreamServiceOptions) {
     this.#options = options;
+    this.#pacer = new StreamBatchPacer(options);
   }
 
   /** Resolves when the write is durable. Writes through the same node keep their order. */
@@ -130,6 +133,7 @@ export class StreamService {
       throw new ServerError("TOO_MANY_REQUESTS", `At most ${bound} can wait for the log of a node`);
     }
     const id = this.#idOf(address);
+    this.#pacer.noteWrite(id);
     this.#waitingCount++;
     this.#waitingBytes += bytes;
     try {
@@ -223,7 +227,7 @@ export class StreamService {
     if (queue === undefined) {
       const send = (number: number, writes: readonly AddressedStreamWrite[]) =>
         this.#send(id, number, writes);
-      queue = new StreamWriteQueue({ defer: this.#options.defer, send });
+      queue = new StreamWriteQueue({ defer: this.#pacer.schedule, send });
       this.#writeQueues.set(partitionId, queue);
     }
     return queue;

@@ -12,7 +12,7 @@ interface Waiting {
 }
 
 export interface StreamWriteQueueOptions {
-  /** Runs the callback after the event loop has processed pending input. */
+  /** Runs the callback when the next batch is due, and never in the same call. */
   defer(run: () => void): void;
   /** Sends a batch to the leader to be applied. Batches are numbered from 1. */
   send(number: number, writes: readonly AddressedStreamWrite[]): Promise<readonly StreamOutcome[]>;

@@ -48,8 +48,10 @@ export function readJsonMessages(body: Uint8Array): StreamMessages | string {
   const inside = Array.isArray(value) ? text.trim().slice(1, -1).trim() : text.trim();
   // Removing line breaks is safe, since valid JSON has them only between tokens.
   const line = inside.replace(/[\r\n]\s*/g, "");
-  const isWhole = line.length === text.length && body[0] !== BYTE_ORDER_MARK_START;
-  return { data: isWhole ? body : encoder.encode(line), count: messages.length };
+  const bracket = Array.isArray(value) ? 1 : 0;
+  const isIntact = line.length === text.length - 2 * bracket && body[0] !== BYTE_ORDER_MARK_START;
+  const data = isIntact ? body.subarray(bracket, body.length - bracket) : encoder.encode(line);
+  return { data, count: messages.length };
 }
 
 const BYTE_ORDER_MARK_START = 0xef;

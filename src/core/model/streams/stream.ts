@@ -86,7 +86,14 @@ export function streamIdOf(address: StreamAddress): InvocationId {
 
 /** Formats an offset so that the offsets of one stream sort correctly as strings. */
 export function formatOffset({ position, hash }: StreamOffset): string {
-  return `${`${position}`.padStart(16, "0")}_${`${hash}`.padStart(16, "0")}`;
+  return `${sixteenDigits(position)}_${sixteenDigits(hash)}`;
+}
+
+/** Formats a number in two halves, since V8 is slow to format one of more than 31 bits. */
+function sixteenDigits(value: number): string {
+  const low = value % 1e8;
+  const high = (value - low) / 1e8;
+  return `${high | 0}`.padStart(8, "0") + `${low | 0}`.padStart(8, "0");
 }
 
 export function parseOffset(text: string): StreamOffset | undefined {

@@ -1,22 +1,73 @@
 import { expect, test } from "vitest";
-import { createStreamBatchScheduler } from "#runtime/streams/batch-pace";
+import { StreamBatchPacer } from "#runtime/streams/batch-pace";
 
-test("batches leave at once, but together while the node is busy", () => {
-  let [nowMs, sent] = [0, 0];
-  const timers: (() => void)[] = [];
-  const pace = createStreamBatchScheduler({
+/** A node on which each stream has a queue of its own. */
+function createNode() {
+  let nowMs = 0;
+  const deferred: (() => void)[] = [];
+  const timers = new Set<{ readonly atMs: number; run(): void }>();
+  const pacer = new StreamBatchPacer({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
-    scheduler: { after: (_delayMs, run) => ({ cancel() {}, number: timers.push(run) }) },
-    defer: (run) => run(),
+    scheduler: {
+      after(delayMs, run) {
+        const timer = { atMs: nowMs + delayMs, run };
+        timers.add(timer);
+        return { cancel: () => void timers.delete(timer) };
+      },
+    },
+    defer: (run) => void deferred.push(run),
   });
-  const sendAt = (atMs: number, count: number) => {
-    nowMs = atMs;
-    for (let i = 0; i < count; i++) pace(() => sent++);
-    return sent;
+  /** The times at which writes were sent, and how long each has waited. */
+  const sent: { readonly atMs: number; readonly waitedMs: number }[] = [];
+  return {
+    sent,
+    write(stream: number) {
+      const startMs = nowMs;
+      pacer.noteWrite(`${stream}`);
+      pacer.schedule(() => sent.push({ atMs: nowMs, waitedMs: nowMs - startMs }));
+    },
+    /** Ends the turn of the event loop, and lets time pass. */
+    pass(durationMs: number) {
+      for (const run of deferred.splice(0)) run();
+      nowMs += durationMs;
+      for (const timer of timers) if (timer.atMs <= nowMs && timers.delete(timer)) timer.run();
+    },
   };
+}
 
-  const [quiet, stillQuiet, busy] = [sendAt(0, 9), sendAt(10, 10), sendAt(20, 10)];
-  for (const run of timers) run();
+/** Writes to the streams in turn, and describes the second of two seconds. */
+function writeSteadily(streams: number, writesPerMs: number) {
+  const node = createNode();
+  for (let count = 0; count < 2_000 * writesPerMs; node.pass(1)) {
+    for (let i = 0; i < writesPerMs; i++) node.write(count++ % streams);
+  }
+  const late = node.sent.filter(({ atMs }) => atMs >= 1_000 && atMs < 2_000);
+  return {
+    logWrites: new Set(late.map(({ atMs }) => atMs)).size,
+    waitMsMax: Math.max(...late.map(({ waitedMs }) => waitedMs)),
+  };
+}
 
-  expect([quiet, stillQuiet, busy, timers.length, sendAt(50, 1)]).toEqual([9, 19, 19, 1, 30]);
+test("a few producers never wait, however fast they write", () => {
+  expect(writeSteadily(15, 5)).toEqual({ logWrites: 1_000, waitMsMax: 0 });
+});
+
+test("the tokens of many streams share a log write every 10 ms", () => {
+  expect(writeSteadily(50, 1)).toEqual({ logWrites: 100, waitMsMax: 10 });
+});
+
+test("many fast producers do not wait for the time to pass", () => {
+  expect(writeSteadily(64, 32)).toEqual({ logWrites: 1_000, waitMsMax: 0 });
+  expect(writeSteadily(64, 16)).toEqual({ logWrites: 500, waitMsMax: 1 });
+});
+
+test("a write after a pause leaves at once, and no write is sent twice", () => {
+  const node = createNode();
+  for (let stream = 0; stream < 400; node.pass(1)) node.write(stream++);
+  node.pass(500);
+  node.write(0);
+  node.pass(1);
+
+  expect(node.sent).toHaveLength(401);
+  expect(node.sent.at(-1)).toEqual({ atMs: 900, waitedMs: 0 });
 });
