@@ -1,6 +1,7 @@
 /** Writes frames to the socket. All frames of one event-loop turn are sent in one write. */
 
 import type { Duplex } from "node:stream";
+import { tryWriteSocket } from "#async/direct-socket";
 import { OutputBuffer } from "./output-buffer.ts";
 
 /** The most bytes of output to buffer. Beyond that, DATA waits in the queues of its streams. */
@@ -31,12 +32,12 @@ export class SocketWriter {
   readonly output = new OutputBuffer();
   bytesSent = 0;
   readonly #owner: SocketWriterOwner;
-  readonly #socket: ByteSocket;
+  readonly #socket: Duplex;
   #isScheduled = false;
   #isWriting = false;
   #closesWhenWritten = false;
 
-  constructor(socket: ByteSocket, owner: SocketWriterOwner) {
+  constructor(socket: Duplex, owner: SocketWriterOwner) {
     this.#socket = socket;
     this.#owner = owner;
   }
@@ -86,14 +87,27 @@ export class SocketWriter {
       this.#endSocketIfDone();
       return;
     }
+    this.bytesSent += this.output.bytes;
     const chunks = this.output.take();
+    const first = chunks[0] as Uint8Array;
+    const written = chunks.length === 1 ? tryWriteSocket(this.#socket, first) : 0;
+    if (written < first.length) {
+      this.#writeToStream(written === 0 ? chunks : [first.subarray(written)]);
+      return;
+    }
+    this.output.release();
+    this.#owner.onWritten();
+    // What the owner has just added waits for the next turn, so that it cannot hold up the loop.
+    if (this.output.bytes > 0) this.schedule();
+    else this.#endSocketIfDone();
+  }
+
+  #writeToStream(chunks: readonly Uint8Array[]): void {
     this.#isWriting = true;
     const last = chunks.length - 1;
     if (last > 0) this.#socket.cork();
     for (let i = 0; i <= last; i += 1) {
-      const chunk = chunks[i] as Uint8Array;
-      this.bytesSent += chunk.length;
-      this.#socket.write(chunk, i === last ? this.#onWritten : undefined);
+      this.#socket.write(chunks[i], i === last ? this.#onWritten : undefined);
     }
     if (last > 0) this.#socket.uncork();
   }
@@ -102,8 +116,7 @@ export class SocketWriter {
     this.#isWriting = false;
     this.output.release();
     this.#owner.onWritten();
-    if (this.output.bytes > 0) this.#write();
-    else this.#endSocketIfDone();
+    this.#write();
   };
 
   #endSocketIfDone(): void {

@@ -225,8 +225,7 @@ export class FrameQueue {
   #seal(): void {
     const length = this.#openBytes;
     if (length === 0) return;
-    const nextBytes = Math.min(Math.max(length, BUFFER_BYTES_MIN), BUFFER_BYTES_MAX);
-    const bytes = this.writer.detach(nextBytes);
+    const bytes = this.writer.finishShared();
     this.#sealed.push({ bytes, frameCount: this.#openFrames });
     this.#sealedBytes += length;
     this.#openFrames = 0;

@@ -1,11 +1,12 @@
 import type { Duplex } from "node:stream";
+import { readSocketDirectly } from "#async/direct-socket";
 import { allocatePooledBytes } from "#base/pooled-bytes";
 import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
 import { type Frame, FrameParser } from "#http2/frame-parser";
 import { HeaderBlockWriter } from "#http2/header-block-writer";
 import { HpackDecoder } from "#http2/hpack-decoder";
 import { HPACK_STATIC_TABLE } from "#http2/hpack-static-table";
-import { OutputBuffer } from "#http2/output-buffer";
+import type { OutputBuffer } from "#http2/output-buffer";
 import {
   CONNECTION_PREFACE,
   DEFAULT_WINDOW_BYTES,
@@ -16,6 +17,7 @@ import {
   FRAME_PAYLOAD_BYTES_MAX,
   SETTING,
 } from "#http2/protocol";
+import { SocketWriter } from "#http2/socket-writer";
 import type { FrameSink } from "./frame-queue.ts";
 import { WINDOW_BYTES } from "./grpc.ts";
 
@@ -32,8 +34,6 @@ const STREAM_ID = 1;
 const PREFIX_BYTES = 5;
 /** The window of the other side is refilled whenever it has used this much. */
 const REFILL_BYTES = WINDOW_BYTES / 4;
-/** The other side does not read if this much is unwritten, since its window bounds the messages. */
-const UNWRITTEN_BYTES_MAX = 8 * WINDOW_BYTES;
 /** An experimental setting, which other servers ignore. It says that one stream will follow. */
 const ONE_STREAM = [0xf5e7, 1] as const;
 const SETTINGS = encodeSettings([ONE_STREAM, [SETTING.INITIAL_WINDOW_SIZE, WINDOW_BYTES]]);
@@ -51,9 +51,9 @@ export function beginsSingleStream(first: Buffer): boolean {
  * grpc-js. A message costs one write to the socket, and none of the layers of Node's HTTP/2.
  */
 export class SingleStream implements FrameSink {
-  readonly #socket: Duplex;
   readonly #events: SingleStreamEvents;
-  readonly #output = new OutputBuffer();
+  readonly #writer: SocketWriter;
+  readonly #output: OutputBuffer;
   readonly #position = { block: undefined, offset: 0, epoch: 0 };
   readonly #parser = new FrameParser({ onFrame: (it) => this.#take(it) }, FRAME_PAYLOAD_BYTES_MAX);
   readonly #decoder = new HpackDecoder({ listBytesMax: FRAME_PAYLOAD_BYTES_MAX });
@@ -65,7 +65,6 @@ export class SingleStream implements FrameSink {
   /** The parts of the outgoing message that have not found a window yet. */
   #unsent: Uint8Array[] = [];
   #onWritten: (() => void) | undefined;
-  #isWriting = false;
   /** The chunk that is being parsed. Unlike the parser's own buffer, it is never reused. */
   #chunk: Buffer | undefined;
   /** The incoming prefix or message that is being filled. */
@@ -77,13 +76,19 @@ export class SingleStream implements FrameSink {
 
   /** @param first the bytes that a server has read already. A client gives none. */
   constructor(socket: Duplex, events: SingleStreamEvents, first?: Buffer) {
-    this.#socket = socket;
     this.#events = events;
+    this.#writer = new SocketWriter(socket, {
+      onWritten: () => this.#continueMessage(),
+      onOverflow: () => this.#end("Protocol error: it does not read"),
+      onFinished: () => socket.end(),
+    });
+    this.#output = this.#writer.output;
     if (first === undefined) this.#output.writeRaw(PREFACE);
     else socket.unshift(first.subarray(PREFACE.length));
     this.#output.writeFrame(FRAME.SETTINGS, 0, 0, SETTINGS);
     this.#output.writeNumberFrame(FRAME.WINDOW_UPDATE, 0, WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
-    socket.on("data", (chunk: Buffer) => this.#read(chunk)).resume();
+    readSocketDirectly(socket, (chunk) => this.#read(chunk));
+    socket.resume();
     socket.on("error", (error) => this.#end(error.message));
     socket.on("close", () => this.#end("the connection was closed"));
   }
@@ -99,9 +104,8 @@ export class SingleStream implements FrameSink {
     this.#output.writeHeaders(STREAM_ID, block.bytes, position);
     if (isLast) {
       this.#output.endStream(STREAM_ID, position);
-      this.#onWritten = () => this.#socket.end();
-    }
-    this.#flush();
+      this.#writer.finish();
+    } else this.#writer.flush();
   }
 
   write(bytes: Uint8Array, onWritten: () => void): void {
@@ -109,7 +113,9 @@ export class SingleStream implements FrameSink {
     for (let at = 1; at < PREFIX_BYTES; at++) prefix[at] = bytes.length >>> (32 - 8 * at);
     this.#unsent = [prefix, bytes];
     this.#onWritten = onWritten;
-    this.#flush();
+    if (this.#isEnded) return;
+    this.#fillWindow();
+    this.#writer.flush();
   }
 
   /** Stops all events. The owner closes the socket. */
@@ -124,30 +130,22 @@ export class SingleStream implements FrameSink {
     this.#events.onEnd(reason);
   }
 
-  #flush(): void {
-    if (this.#isWriting || this.#isEnded) return;
+  /** Sends more of the outgoing message, or reports it as written if nothing of it is left. */
+  #continueMessage(): void {
+    if (this.#isEnded) return;
     this.#fillWindow();
-    if (this.#output.bytes === 0) return;
-    const chunks = this.#output.take();
-    const onWritten = this.#unsent.length === 0 ? this.#onWritten : undefined;
-    if (onWritten !== undefined) this.#onWritten = undefined;
-    this.#isWriting = true;
-    if (chunks.length > 1) this.#socket.cork();
-    for (const chunk of chunks.slice(0, -1)) this.#socket.write(chunk);
-    this.#socket.write(chunks.at(-1), (error) => {
-      if (error || this.#isEnded) return;
-      this.#isWriting = false;
-      this.#output.release();
+    if (this.#output.bytes > 0) this.#writer.schedule();
+    else if (this.#unsent.length === 0 && !this.#writer.isWriting) {
+      const onWritten = this.#onWritten;
+      this.#onWritten = undefined;
       onWritten?.();
-      this.#flush();
-    });
-    if (chunks.length > 1) this.#socket.uncork();
+    }
   }
 
   #fillWindow(): void {
     for (let [source] = this.#unsent; source !== undefined; [source] = this.#unsent) {
       const window = Math.min(this.#connectionWindow, this.#streamWindow);
-      if (window <= 0) return;
+      if (window <= 0 || this.#writer.capacityBytes <= 0) return;
       const end = Math.min(source.length, window, FRAME_PAYLOAD_BYTES_MAX);
       this.#output.writeData(STREAM_ID, { source, start: 0, end }, this.#position);
       this.#connectionWindow -= end;
@@ -161,12 +159,11 @@ export class SingleStream implements FrameSink {
     this.#chunk = chunk;
     try {
       this.#parser.push(chunk, chunk.length);
-      if (this.#output.bytes > UNWRITTEN_BYTES_MAX) throw new Error("it does not read");
     } catch (error) {
       this.#end(`Protocol error: ${(error as Error).message}`);
     }
     this.#chunk = undefined;
-    this.#flush();
+    this.#continueMessage();
   }
 
   #take(frame: Frame): void {

@@ -23,7 +23,9 @@ export function withCorsHeaders(
  */
 export function appendCorsHeaders(own: readonly string[], headers: readonly string[]): string[] {
   const origin = findHeader(headers, "origin");
-  const extended = own.concat(ALWAYS);
+  const extended = own.slice();
+  // `concat` would take several times as long.
+  extended.push(...ALWAYS);
   if (origin === undefined) return extended;
   extended.push("access-control-allow-origin", origin);
   // A page can read only the exposed headers, such as `x-restate-id`. List them, since `*` does not

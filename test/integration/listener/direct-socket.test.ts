@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readSocketDirectly, writeSocketDirectly } from "#platform/listener/direct-socket";
+import { readSocketDirectly, writeSocketDirectly } from "#async/direct-socket";
 
 let client: Socket;
 let accepted: Socket;

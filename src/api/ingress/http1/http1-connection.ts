@@ -13,9 +13,9 @@
  */
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
+import { readSocketDirectly, writeSocketDirectly } from "#async/direct-socket";
 import { ByteWriter } from "#base/byte-writer";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
-import { readSocketDirectly, writeSocketDirectly } from "#platform/listener/direct-socket";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
@@ -482,9 +482,10 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
 
   /** Writes to the socket. Returns false if the socket has to drain before more is written. */
   #write(part: string | Uint8Array): boolean {
-    return this.#noteFlow(
-      typeof part === "string" ? this.#socket.write(part, "latin1") : this.#socket.write(part),
-    );
+    const socket = this.#socket;
+    if (typeof part === "string") return this.#noteFlow(socket.write(part, "latin1"));
+    const isSmall = part.length <= COPY_BYTES_MAX;
+    return this.#noteFlow(isSmall ? writeSocketDirectly(socket, part) : socket.write(part));
   }
 
   #noteFlow(flows: boolean): boolean {

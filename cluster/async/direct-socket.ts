@@ -1,16 +1,21 @@
 /**
- * Reads and writes an accepted socket without the buffers, objects and callbacks that Node's
+ * Reads and writes a connected socket without the buffers, objects and callbacks that Node's
  * streams make for each message. This relies on Node's internals. If those are missing, or the
  * socket uses TLS, it falls back to the stream.
  */
 import { writeSync } from "node:fs";
-import type { Socket } from "node:net";
-import { Readable } from "node:stream";
+import { type Duplex, Readable } from "node:stream";
 import { allocatePooledBytes } from "#base/pooled-bytes";
 
 interface Handle {
   readonly fd: number;
   useUserBuffer?(buffer: Uint8Array): void;
+}
+
+interface SocketInternals {
+  readonly _handle?: Handle | null;
+  readonly encrypted?: true;
+  readonly connecting?: boolean;
 }
 
 /** All sockets read into this buffer, and each read is copied out before the next. */
@@ -23,16 +28,17 @@ const reads = Buffer.allocUnsafeSlow(64 * 1024);
  */
 const { pause, read, resume } = Readable.prototype;
 
-function plainHandleOf(socket: Socket): Handle | undefined {
-  const inner = socket as { readonly _handle?: Handle | null; readonly encrypted?: true };
-  return inner.encrypted ? undefined : (inner._handle ?? undefined);
+function plainHandleOf(socket: Duplex): Handle | undefined {
+  const inner = socket as Duplex & SocketInternals;
+  // A write to a socket that still connects would consume the error that Node waits for.
+  return inner.encrypted || inner.connecting ? undefined : (inner._handle ?? undefined);
 }
 
 /**
  * Like `socket.on("data", receive)`, but bypasses the stream where possible. It sets the same
  * internals as the option `onread`, which Node offers only for outgoing connections.
  */
-export function readSocketDirectly(socket: Socket, receive: (bytes: Buffer) => void): void {
+export function readSocketDirectly(socket: Duplex, receive: (bytes: Buffer) => void): void {
   socket.on("data", receive);
   const handle = plainHandleOf(socket);
   const symbols = Object.getOwnPropertySymbols(socket);
@@ -53,16 +59,21 @@ export function readSocketDirectly(socket: Socket, receive: (bytes: Buffer) => v
 }
 
 /** Like `socket.write`, but the caller may reuse the bytes as soon as it returns. */
-export function writeSocketDirectly(socket: Socket, bytes: Uint8Array): boolean {
-  const fd = plainHandleOf(socket)?.fd ?? -1;
-  let written = 0;
-  if (fd >= 0 && socket.writable && socket.writableLength === 0) {
-    try {
-      written = writeSync(fd, bytes, 0, bytes.length);
-    } catch {
-      // The send buffer is full or the connection is broken. `socket.write` below waits, or reports
-      // the error.
-    }
-  }
+export function writeSocketDirectly(socket: Duplex, bytes: Uint8Array): boolean {
+  const written = tryWriteSocket(socket, bytes);
   return written === bytes.length || socket.write(Buffer.from(bytes.subarray(written)));
+}
+
+/**
+ * Writes as much as the kernel takes at once, and returns that number of bytes. The caller passes
+ * the rest to `socket.write`, which waits for space or reports a broken connection.
+ */
+export function tryWriteSocket(socket: Duplex, bytes: Uint8Array): number {
+  const fd = plainHandleOf(socket)?.fd ?? -1;
+  if (fd < 0 || !socket.writable || socket.writableLength > 0) return 0;
+  try {
+    return writeSync(fd, bytes, 0, bytes.length);
+  } catch {
+    return 0;
+  }
 }
