@@ -10,14 +10,13 @@ import { PARTITION_COUNTS, portOf } from "./nodes.ts";
 import type { Options } from "./options.ts";
 import { residentBytes, totalCpuMs } from "./process-usage.ts";
 import type { Target } from "./servers.ts";
+import { warmUp } from "./warm-up.ts";
 
 const NODES = 3;
 const DEPLOYMENT_PORT_OFFSET = 8;
 const OVERLOAD_FACTOR = 2;
-/** V8 compiles for some 100,000 calls, and a peak that was taken earlier would be too low. */
-const WARM_UP = { clients: 384, calls: 120_000, roundSeconds: 5, roundsMax: 8 };
 /** The better of these rounds is the peak. */
-const PEAK_CLIENTS = [384, 1_536];
+const PEAK_CLIENTS = [384, 1_536] as const;
 /** Rounds take a sixth of the overload's time, and no longer than this. */
 const PEAK_SECONDS_MAX = 15;
 /** Throughput and memory are read so many times during the overload. */
@@ -46,7 +45,7 @@ interface Parties {
 /** Measures one server, and reports each figure by its name. Returns what failed. */
 export async function measureOverload(
   target: Target,
-  { seconds, portBase }: Options,
+  { seconds, portBase, warmUpSeconds }: Options,
   report: (what: string, value: string) => void,
 ): Promise<readonly string[]> {
   const generator = await Generator.start();
@@ -58,7 +57,9 @@ export async function measureOverload(
     cluster = await TestCluster.start({ target, network, nodeCount: NODES, partitionCount });
     await cluster.spreadLeaders();
     await cluster.register(`http://127.0.0.1:${deployment.port}`);
-    return await overload({ cluster, deployment, generator }, seconds, report);
+    const parties = { cluster, deployment, generator };
+    report("warm-up", await warmUpCluster(parties, warmUpSeconds));
+    return await overload(parties, seconds, report);
   } finally {
     generator.stop();
     deployment.stop();
@@ -73,7 +74,6 @@ async function overload(
   report: (what: string, value: string) => void,
 ): Promise<readonly string[]> {
   const { cluster } = parties;
-  report("warm-up", `${await warmUp(parties)} calls`);
   const peak = await findPeak(parties, Math.min(seconds / 6, PEAK_SECONDS_MAX));
   report("peak", `${peak.perSecond.toFixed(0)} calls/s, CPU ${peak.cpuUs.toFixed(0)} µs/call`);
   report("peak: generator's CPU per call", `${peak.generatorCpuUs.toFixed(0)} µs`);
@@ -115,16 +115,21 @@ async function overload(
   return errors;
 }
 
-/** Returns the number of calls that it took. */
-async function warmUp(parties: Parties): Promise<number> {
-  const { clients, calls, roundSeconds, roundsMax } = WARM_UP;
-  let count = 0;
-  for (let round = 0; round < roundsMax && count < calls; round++) {
-    const { result, ran } = await load(parties, { clients }, roundSeconds, 1);
-    if (result.errors > 0) throw new Error(`Warm-up: ${result.firstError}`);
-    count += ran;
-  }
-  return count;
+/** A peak that was taken while V8 still compiles would be too low. */
+function warmUpCluster(parties: Parties, secondsMax: number): Promise<string> {
+  const { target, nodes } = parties.cluster;
+  return warmUp({
+    label: target,
+    target,
+    pids: nodes.map(({ process }) => process.pid),
+    secondsMax,
+    async load(durationMs) {
+      const seconds = durationMs / 1_000;
+      const { result, ran } = await load(parties, { clients: PEAK_CLIENTS[0] }, seconds, 1);
+      if (result.errors > 0) throw new Error(`Warm-up: ${result.firstError}`);
+      return { answers: ran, seconds };
+    },
+  });
 }
 
 async function findPeak(parties: Parties, seconds: number): Promise<Part> {

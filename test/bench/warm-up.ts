@@ -11,7 +11,7 @@ export interface WarmUpOptions {
   /** The warm-up ends after this time, even if the server is not warm. */
   readonly secondsMax: number;
   /** Keeps the server busy for a time, and counts from the first request to the last answer. */
-  readonly load: (durationMs: number) => Promise<JobResult>;
+  readonly load: (durationMs: number) => Promise<Pick<JobResult, "answers" | "seconds">>;
 }
 
 /** One stretch of load. */
