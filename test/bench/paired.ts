@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { OtlpCollector } from "../fixtures/otlp-collector.ts";
 import { Deployment, Generator } from "./helpers.ts";
 import type { Options } from "./options.ts";
@@ -14,10 +15,12 @@ const WARMUP_MS = 8_000;
 /** Short turns, so that both meet the same other load on the machine. */
 const TURN_MS = 400;
 const TURNS_PER_ROUND = 10;
+/** A server stores the rows of its last calls within this time. */
+const SETTLE_MS = 600;
 
 interface Cost {
-  cpuUs: number;
-  answers: number;
+  readonly cpuUs: number;
+  readonly answers: number;
 }
 
 /** How the second server differs from the first. */
@@ -72,7 +75,7 @@ async function runPair(options: Options, directory: string, feature: Feature): P
   try {
     for (const server of servers) await server.register(deployment.port);
     for (const { name, requests } of WORKLOADS.filter((each) => workloads.includes(each.name))) {
-      const run = async (server: Server, durationMs: number): Promise<Cost> => {
+      const run = async (server: Server, durationMs: number): Promise<number> => {
         const result = await generator.run({
           ports: [server.ingressPort],
           serverPids: [server.pid],
@@ -82,20 +85,12 @@ async function runPair(options: Options, directory: string, feature: Feature): P
           durationMs,
         });
         if (result.errors > 0) errors.push(`${name}: ${result.firstError}`);
-        return { cpuUs: result.serverCpuMs * 1_000, answers: result.answers };
+        return result.sent;
       };
       for (const server of servers) await run(server, WARMUP_MS);
-      const costs = new Map(servers.map((server) => [server, { cpuUs: 0, answers: 0 }]));
-      for (let turn = 0; turn < rounds * TURNS_PER_ROUND; turn++) {
-        for (const server of turn % 2 === 0 ? servers : servers.toReversed()) {
-          const { cpuUs, answers } = await run(server, TURN_MS);
-          const sum = costs.get(server) as Cost;
-          sum.cpuUs += cpuUs;
-          sum.answers += answers;
-        }
-      }
-      const [before = 0, after = 0] = [...costs.values()].map((cost) => cost.cpuUs / cost.answers);
-      const calls = [...costs.values()].reduce((sum, { answers }) => sum + answers, 0);
+      const costs = await takeTurns(servers, rounds * TURNS_PER_ROUND, run);
+      const [before = 0, after = 0] = costs.map((cost) => cost.cpuUs / cost.answers);
+      const calls = costs.reduce((sum, { answers }) => sum + answers, 0);
       const figures = [`${before.toFixed(1)} µs`, `${after.toFixed(1)} µs`];
       rows.push([name, ...figures, (after / before).toFixed(3), String(calls)]);
     }
@@ -107,4 +102,24 @@ async function runPair(options: Options, directory: string, feature: Feature): P
     await Promise.all(servers.map((server) => server.stop()));
   }
   return errors;
+}
+
+/** Counts all CPU time of each server, also what it does while the other has its turn. */
+async function takeTurns(
+  servers: readonly Server[],
+  count: number,
+  run: (server: Server, durationMs: number) => Promise<number>,
+): Promise<readonly Cost[]> {
+  await sleep(SETTLE_MS);
+  const tallies = servers.map((server) => ({ server, startCpuMs: server.cpuMs, answers: 0 }));
+  for (let turn = 0; turn < count; turn++) {
+    for (const tally of turn % 2 === 0 ? tallies : tallies.toReversed()) {
+      tally.answers += await run(tally.server, TURN_MS);
+    }
+  }
+  await sleep(SETTLE_MS);
+  return tallies.map(({ server, startCpuMs, answers }) => ({
+    cpuUs: (server.cpuMs - startCpuMs) * 1_000,
+    answers,
+  }));
 }

@@ -43,8 +43,9 @@ const BUDGETS: readonly (Record<Workload, Counts> & { readonly nodes: number })[
 
 /** All clients call at the same moment, so that their records can share messages and writes. */
 const CLIENTS = 60;
-/** The nodes store the rows of a call within this time. */
-const FLUSH_MS = 600;
+/** Followers apply the records of a call within the first time, and store them in the second. */
+const APPLY_MS = 200;
+const FLUSH_MS = 500;
 
 const PATHS = {
   plain: () => "/Program/run",
@@ -87,14 +88,19 @@ async function start(machines: number): Promise<BackedUpBank> {
   return bank;
 }
 
-async function callAll({ world, cluster }: BackedUpBank, workload: Workload): Promise<void> {
+/** Resolves with the counts after the calls. */
+async function callAll(bank: BackedUpBank, workload: Workload): Promise<Counts> {
+  const { world, cluster } = bank;
   const calls = Array.from({ length: CLIENTS }, async (_, client) => {
     const server = cluster.servers[client % cluster.servers.length] as SimServer;
     const path = PATHS[workload](client);
     return (await server.ask({ port: "ingress", method: "POST", path, json: null }))?.status;
   });
   expect(new Set(await world.settle(Promise.all(calls)))).toEqual(new Set([200]));
+  await world.runFor(APPLY_MS);
+  const counts = countsOf(bank);
   await world.runFor(FLUSH_MS);
+  return { ...counts, rowsWritten: countsOf(bank).rowsWritten };
 }
 
 function countsOf({ cluster: { servers } }: BackedUpBank) {
@@ -124,9 +130,8 @@ describe.for(BUDGETS)("on $nodes nodes", (budgets) => {
     if (workload === "counter") await callAll(bank, workload);
     const before = countsOf(bank);
 
-    await callAll(bank, workload);
+    const after = await callAll(bank, workload);
 
-    const after = countsOf(bank);
     for (const name of Object.keys(after) as (keyof Counts)[]) {
       const perCall = (after[name] - before[name]) / CLIENTS;
       expect.soft(perCall, name).toBeLessThanOrEqual(budgets[workload][name]);
