@@ -121,7 +121,7 @@ async function startCall(
     throw isDoubtful ? unknownOutcome(error, makeHandle()) : error;
   });
   if (reply.kind === "result") return outcomeAnswer({ id, target, call: reply }, asked);
-  const state = await followCall(id, endMs - clock.monotonicMs(), asked);
+  const state = await followCall({ id }, endMs - clock.monotonicMs(), asked);
   const answer = outcomeAnswer({ id, target, call: state, handle: makeHandle() }, asked);
   if (reply.status !== "previously-accepted") return answer;
   if (target.handlerType === "workflow") return withNote(answer, EARLIER_RUN);
@@ -216,7 +216,10 @@ async function waitForResult(
     throw error;
   });
   if (progress === undefined || progress.createdAtMs > named.createdByMs) throw unknownHandle();
-  const state = progress.result === undefined ? await followCall(id, waitMs, asked) : progress;
+  const state =
+    progress.result === undefined
+      ? await followCall({ id, first: progress }, waitMs, asked)
+      : progress;
   return outcomeAnswer({ id, target: progress.target, call: state, handle }, asked);
 }
 

@@ -21,21 +21,21 @@ export type CallState = Partial<Pick<InvocationProgress, "result" | "state" | "h
  * Follows a durable call until it ends, and returns its latest state. Unlike an attach, this writes
  * no log record and leaves nothing behind, however often a model waits. Resolves with undefined if
  * the call has left no result.
+ * @param first the call's progress, if the caller has just read it
  */
 export async function followCall(
-  invocationId: InvocationId,
+  { id: invocationId, first }: { readonly id: InvocationId; readonly first?: InvocationProgress },
   durationMs: number,
   asked: McpRequest,
 ): Promise<CallState | undefined> {
-  let latest: CallState | undefined = {};
+  let latest: CallState | undefined = first ?? {};
   const follow = async (signal: AbortSignal) => {
-    for (let known: KnownProgress | undefined; ; ) {
+    for (let known = first && knownOf(first); ; ) {
       const progress = await asked.environment.partitions.progress({ invocationId, known }, signal);
       if (signal.aborted) return;
       latest = progress;
       if (progress === undefined || progress.result !== undefined) return;
-      const { incarnation } = progress;
-      known = { incarnation, entryCount: ALL_ENTRIES, mark: progressTokenOf(progress) };
+      known = knownOf(progress);
     }
   };
   try {
@@ -46,6 +46,11 @@ export async function followCall(
     if (!(error instanceof ServerError)) throw error;
   }
   return latest;
+}
+
+function knownOf(progress: InvocationProgress): KnownProgress {
+  const { incarnation } = progress;
+  return { incarnation, entryCount: ALL_ENTRIES, mark: progressTokenOf(progress) };
 }
 
 /** Resolves with undefined once the time has passed, the client has left, or the node stops. */
