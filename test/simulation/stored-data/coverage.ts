@@ -21,6 +21,7 @@ import type {
 import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import type { TestPartition } from "#fixtures/partition";
 import { TABLES } from "#runtime/partition-store/keys";
+import { decodeInstance } from "#runtime/partition-store/rows/row-formats";
 import { findLimitFields, LIMIT_FIELDS } from "./limit-coverage.ts";
 
 type Every<Kind extends string> = Readonly<Record<Kind, true>>;
@@ -227,7 +228,7 @@ function requirements(): string[] {
     ...[...METADATA_FIELDS, "landmark", "earlierRaces", "side"].map((name) => `field ${name}`),
     ...OF_TENANTS,
     ...["journal bytes of started", "journal bytes of completed"],
-    ...["field startsWaiting", "refusal invalid-call"],
+    ...["field startsWaiting", "field stateKeys", "refusal invalid-call"],
     ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
@@ -327,7 +328,9 @@ async function seeTables(partition: TestPartition, see: See): Promise<void> {
     Object.entries(TABLES).map(([name, number]) => [number, name]),
   );
   const range = { start: new Uint8Array(0), end: new Uint8Array(0) };
-  for await (const { key } of partition.engine.iterate(range)) {
+  for await (const { key, value } of partition.engine.iterate(range)) {
     see("table", tableNames.get(key[2] as number) ?? "");
+    const isInstance = key[2] === TABLES.instance;
+    if (isInstance && decodeInstance(value).stateKeys.length > 0) see("field", "stateKeys");
   }
 }

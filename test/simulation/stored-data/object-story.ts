@@ -8,6 +8,7 @@ import {
   invoke,
   KEPT,
   local,
+  objectTarget,
   output,
   PIN,
   requestId,
@@ -39,6 +40,14 @@ export async function catalogue(partition: TestPartition): Promise<void> {
   // The story ends during a walk.
   await notes.follow(noteRule({ afterMs: PERIOD_MS, handler: "expiring", index: "user" }));
   await notes.step(1);
+}
+
+/** With the rule `waits`, the row of an object that can expire lists its state keys. */
+export async function listedStateKeys(partition: TestPartition): Promise<void> {
+  const id = local("listed-keys");
+  const changes = new ObjectPartition(partition).changesOf({ user: "ada", status: "open" });
+  await partition.apply(invoke(id, { target: { ...objectTarget("listed"), service: "Note" } }));
+  await partition.attempt(id, PIN, ...changes, output(), END);
 }
 
 export async function tenants(partition: TestPartition): Promise<void> {

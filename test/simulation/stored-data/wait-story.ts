@@ -23,6 +23,7 @@ import {
 import { LIMIT_CLAIMS_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import { groupsOfKeys, recordsInOrder } from "./group-story.ts";
 import { LoopedPartition } from "./looped-partition.ts";
+import { listedStateKeys } from "./object-story.ts";
 import { stuckCalls } from "./stuck-story.ts";
 
 /** No other chapter delivers as these partitions. */
@@ -57,6 +58,7 @@ export async function waits(partition: TestPartition): Promise<void> {
   await refusedByBudget(calls);
   await groupsOfKeys(partition);
   await recordsInOrder(partition);
+  await listedStateKeys(partition);
 }
 
 /** Sets the rule beside all others, and reviews the claims as a leader would. */
