@@ -13,6 +13,7 @@ export interface StreamTarget {
 
 /** The Durable Streams protocol reserves this path segment for its subscriptions. */
 const RESERVED = /(?:^|\/)__ds(?:\/|$)/;
+const NEEDS_DECODING = /%|[^\0-\x7f]/;
 const NOT_ASCII = /[^\0-\x7f]/g;
 
 /**
@@ -66,9 +67,10 @@ export function findUniqueQueryParameter(query: string, name: string): string | 
  * @param text one character for each byte
  */
 function decodeName(text: string): string {
+  if (!NEEDS_DECODING.test(text)) return text;
   const escaped = text.replace(NOT_ASCII, (byte) => `%${byte.charCodeAt(0).toString(16)}`);
   try {
-    return escaped.includes("%") ? decodeURIComponent(escaped) : escaped;
+    return decodeURIComponent(escaped);
   } catch {
     const problem = "bad path, the name of the stream is not percent-encoded UTF-8";
     throw new IngressError("INVALID_PATH", problem);
