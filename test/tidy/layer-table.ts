@@ -53,7 +53,7 @@ const CLUSTER: Readonly<Record<string, readonly string[]>> = {
   [partitioning]: [base],
   [engine]: [base],
   [logStore]: [base, async, raft, engine],
-  [http2]: [base],
+  [http2]: [base, async],
   [transport]: [base, async, http2, raft],
   [multiraft]: [base, async, raft, engine, logStore, transport],
   [membership]: [base, async, transport],
