@@ -97,7 +97,7 @@ REVISION ?= $(shell if [ -e .git ]; then git describe --always --dirty --abbrev=
 BUNDLE = @$(NODE) deploy/packages/bundle.js
 BUNDLED_WITH = node_modules/.stet-setup package.json deploy/packages/bundle.js
 
-.build/stet.mjs: $(BUNDLED_WITH) $(SOURCES)
+.build/stet.mjs: $(BUNDLED_WITH) deploy/packages/global-constants.js $(SOURCES)
 	@echo "Building the server"
 	$(BUNDLE) server
 

@@ -19,6 +19,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { describeLibraries } from "./declarations.js";
 import { tarball } from "./file-archives.js";
+import { makeConstantsGlobal } from "./global-constants.js";
 import { buildLibraryPackage } from "./library-package.js";
 import { buildWheel } from "./library-wheel.js";
 import { printManual } from "./manual.js";
@@ -142,7 +143,8 @@ async function bundleServer() {
   const page = { entryPoints: ["src/libraries/page/index.ts"], target: "es2022" };
   await build({ ...COMMON, ...page, outfile: join(folder, "page.mjs") });
   for (const name of ["stet", "query-worker"]) {
-    escapeNonAscii(join(folder, `${name}-code.mjs`));
+    const path = join(folder, `${name}-code.mjs`);
+    writeFileSync(path, escapeNonAscii(makeConstantsGlobal(readFileSync(path, "utf8"))));
     copyFileSync(join(ROOT, "src", "cli", "load-build.js"), join(folder, `${name}.mjs`));
   }
   const inputs = Object.assign(...[server, queries, modules].map((each) => each.metafile.inputs));
@@ -154,9 +156,9 @@ async function bundleServer() {
 }
 
 /** Scripts are loaded as Latin-1, and esbuild escapes nothing in regular expressions. */
-function escapeNonAscii(path) {
+function escapeNonAscii(script) {
   const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  writeFileSync(path, readFileSync(path, "utf8").replaceAll(/[\u0080-\uffff]/g, escaped));
+  return script.replaceAll(/[\u0080-\uffff]/g, escaped);
 }
 
 /** Names carry a hash, so that browsers may keep the files. */

@@ -24,8 +24,7 @@ export class AsciiLowerCaser {
 
 /**
  * Converts four characters at a time, and returns false at an unusual one. Adding `0x80 - code` to
- * an ASCII byte sets its high bit if the byte is at least `code`. The numbers are literals, since
- * the bundler turns module constants into slower variables.
+ * an ASCII byte sets its high bit if the byte is at least `code`.
  */
 function lowerWords(words: Int32Array, count: number): boolean {
   for (let at = 0; at < count; at++) {

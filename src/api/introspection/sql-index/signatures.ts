@@ -154,10 +154,7 @@ function setBit(words: Int32Array, bit: number): void {
   words[bit >>> 5] = (words[bit >>> 5] as number) | (1 << (bit & 31));
 }
 
-/**
- * Advances a rolling hash over the last five characters. It runs for every byte, so it uses
- * literals: the bundler turns module constants into slower variables.
- */
+/** Advances a rolling hash over the last five characters. */
 function nextHash(hash: number, code: number): number {
   return (hash << 7) ^ Math.imul(code, 0x2c1b3c6d);
 }
