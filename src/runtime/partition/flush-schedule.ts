@@ -22,7 +22,7 @@ const FLUSH_GROUPS = 8;
  * meanwhile. A longer rotation saves the rows of calls that end within it, but the objects of more
  * rows would outlive V8's young generation.
  */
-const ROTATION = { rows: 2_400, msMin: 160, msMax: 480 };
+const ROTATION = { rows: 1_600, msMin: 160, msMax: 480 };
 /** Number of unwritten records that triggers an immediate flush of all partitions. */
 const FLUSH_RECORDS = 8_000;
 /**

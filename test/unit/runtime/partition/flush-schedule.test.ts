@@ -88,7 +88,7 @@ async function flushesUnder(rowsPerSecond: number): Promise<number> {
 }
 
 test("the stores are written more often the more rows change, from 17 to 50 times a second", async () => {
-  const rates = [10, 5_000, 10_000, 15_000, 100_000];
+  const rates = [10, 3_000, 5_000, 10_000, 100_000];
 
-  expect(await Promise.all(rates.map(flushesUnder))).toEqual([17, 17, 33, 50, 50]);
+  expect(await Promise.all(rates.map(flushesUnder))).toEqual([17, 17, 25, 50, 50]);
 });
