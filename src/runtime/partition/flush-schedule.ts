@@ -18,11 +18,11 @@ export interface FlushScheduleOptions {
  */
 const FLUSH_GROUPS = 8;
 /**
- * A rotation aims at this many rows, within these times. The log keeps the records durable
- * meanwhile. A longer rotation saves the rows of calls that end within it, but the objects of more
- * rows would outlive V8's young generation.
+ * A rotation aims at this many records or rows, within these times. The log keeps the records
+ * durable meanwhile. A longer rotation saves the rows of calls that end within it, but V8 copies
+ * the objects of all unwritten rows in each collection.
  */
-const ROTATION = { rows: 1_600, msMin: 160, msMax: 480 };
+const ROTATION = { records: 800, rows: 1_600, msMin: 80, msMax: 480 };
 /** Number of unwritten records that triggers an immediate flush of all partitions. */
 const FLUSH_RECORDS = 8_000;
 /**
@@ -50,8 +50,8 @@ export class FlushSchedule {
   readonly #unwrittenBytes = new Array<number>(FLUSH_GROUPS).fill(0);
   #group = 0;
   #rotationMs = ROTATION.msMax;
-  /** The rows that were written since the current rotation began. */
-  #rotationRows = 0;
+  /** The records that were applied, and the rows that were written, in the current rotation. */
+  #rotation = { records: 0, rows: 0 };
   #timer: ScheduledCall | undefined;
   #running: Promise<void> | undefined;
   #next: Promise<void> | undefined;
@@ -69,6 +69,7 @@ export class FlushSchedule {
   noteApplied(partitionId: number, count: number, bytes: number): void | Promise<void> {
     if (this.#isClosed) return;
     this.#unwritten += count;
+    this.#rotation.records += count;
     const group = partitionId % FLUSH_GROUPS;
     this.#unwrittenBytes[group] = (this.#unwrittenBytes[group] as number) + bytes;
     const totalBytes = this.#totalBytes();
@@ -127,9 +128,10 @@ export class FlushSchedule {
   }
 
   #adaptRotation(): void {
-    const fittingMs = (this.#rotationMs * ROTATION.rows) / this.#rotationRows;
+    const { records, rows } = this.#rotation;
+    const fittingMs = this.#rotationMs / Math.max(records / ROTATION.records, rows / ROTATION.rows);
     this.#rotationMs = Math.min(Math.max(fittingMs, ROTATION.msMin), ROTATION.msMax);
-    this.#rotationRows = 0;
+    this.#rotation = { records: 0, rows: 0 };
   }
 
   async #flushOnce(group?: FlushGroup): Promise<void> {
@@ -139,7 +141,7 @@ export class FlushSchedule {
       const bytes = this.#unwrittenBytes.slice();
       const startMs = clock.monotonicMs();
       const rows = await flusher.flush(group);
-      this.#rotationRows += rows;
+      this.#rotation.rows += rows;
       if (before > 0) writeDuration.observe((clock.monotonicMs() - startMs) / 1_000);
       this.#unwritten = flusher.unwrittenRecords;
       for (const [index, written] of bytes.entries()) {

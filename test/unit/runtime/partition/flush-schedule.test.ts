@@ -60,7 +60,7 @@ test("large records make the stores be written, and those that follow wait for i
 });
 
 /** Returns how often the stores are written in the second half of 20 s, under a steady load. */
-async function flushesUnder(rowsPerSecond: number): Promise<number> {
+async function flushesUnder(rowsPerSecond: number, recordsPerSecond: number): Promise<number> {
   let [nowMs, flushedAtMs, count] = [0, 0, 0];
   const timers: { readonly delayMs: number; run(): void }[] = [];
   const flush = async () => {
@@ -81,14 +81,19 @@ async function flushesUnder(rowsPerSecond: number): Promise<number> {
   await schedule.noteApplied(0, 1, 100);
   for (let timer = timers.shift(); timer !== undefined && nowMs < 20_000; timer = timers.shift()) {
     nowMs += timer.delayMs;
+    await schedule.noteApplied(0, (timer.delayMs * recordsPerSecond) / 1_000, 100);
     timer.run();
     await new Promise(setImmediate);
   }
   return Math.round(count / 10);
 }
 
-test("the stores are written more often the more rows change, from 17 to 50 times a second", async () => {
-  const rates = [10, 3_000, 5_000, 10_000, 100_000];
+test("the stores are written more often under more load, from 17 to 100 times a second", async () => {
+  const rates = [10, 1_500, 2_500, 5_000, 100_000];
 
-  expect(await Promise.all(rates.map(flushesUnder))).toEqual([17, 17, 25, 50, 50]);
+  const byRecords = await Promise.all(rates.map((rate) => flushesUnder(10, rate)));
+  const byRows = await Promise.all(rates.map((rate) => flushesUnder(2 * rate, 10)));
+
+  expect(byRecords).toEqual([17, 17, 25, 50, 100]);
+  expect(byRows).toEqual(byRecords);
 });
