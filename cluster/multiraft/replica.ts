@@ -30,7 +30,7 @@ import { Quiescence } from "./quiescence.ts";
 import { ElectionMetricsRecorder, recordApplyMetrics } from "./raft-metrics.ts";
 import { readCommittedPage } from "./read-committed.ts";
 import { notLeaderError, ReadWaiters } from "./read-waiters.ts";
-import { evictCachedEntries } from "./release-entries.ts";
+import { evictCachedEntries, evictExcessEntries } from "./release-entries.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { coreStatusOf, type ReplicaStatus } from "./replica-status.ts";
 import type { RunningReplicaParts } from "./running-parts.ts";
@@ -526,7 +526,7 @@ export class Replica implements PartitionLog {
     const { appliedIndex } = this;
     this.#proposals.applied(message.entries);
     this.#deliver(message.responses);
-    evictCachedEntries(this.log, appliedIndex, { members: this.#members, node: this.#node });
+    evictExcessEntries(this.log, appliedIndex, { members: this.#members, node: this.#node });
     this.#reads.release(appliedIndex);
     this.#parts?.snapshots.noteApplied(appliedIndex);
   }

@@ -46,6 +46,15 @@ describe("applied entries", () => {
     expect(reads).toEqual([1, 3]);
   });
 
+  test("leave at a tick once all followers have them, however small they are", () => {
+    const { log, reads } = logOf(4, 10);
+
+    evictCachedEntries(log, 4, { members: membersAt(4, 2), node: undefined });
+    log.entries(1, 5, Number.POSITIVE_INFINITY);
+
+    expect(reads).toEqual([1, 2]);
+  });
+
   test("do not stay for a follower that lacks too much, nor where there is none", () => {
     const { log, reads } = logOf(4, 40 * MEBIBYTE);
 
