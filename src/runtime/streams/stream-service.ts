@@ -139,6 +139,7 @@ export class StreamService {
     try {
       return await this.#writeQueueOf(id).write({ id, address, write });
     } finally {
+      this.#pacer.noteConfirmed(id);
       this.#waitingCount--;
       this.#waitingBytes -= bytes;
     }

@@ -21,10 +21,14 @@ function createNode() {
   const sent: { readonly atMs: number; readonly waitedMs: number }[] = [];
   return {
     sent,
-    write(stream: number) {
+    write(stream: number, onConfirmed?: () => void) {
       const startMs = nowMs;
       pacer.noteWrite(`${stream}`);
-      pacer.schedule(() => sent.push({ atMs: nowMs, waitedMs: nowMs - startMs }));
+      pacer.schedule(() => {
+        sent.push({ atMs: nowMs, waitedMs: nowMs - startMs });
+        pacer.noteConfirmed(`${stream}`);
+        onConfirmed?.();
+      });
     },
     /** Ends the turn of the event loop, and lets time pass. */
     pass(durationMs: number) {
@@ -59,6 +63,28 @@ test("the tokens of many streams share a log write every 10 ms", () => {
 test("many fast producers do not wait for the time to pass", () => {
   expect(writeSteadily(64, 32)).toEqual({ logWrites: 1_000, waitMsMax: 0 });
   expect(writeSteadily(64, 16)).toEqual({ logWrites: 500, waitMsMax: 1 });
+});
+
+/** Counts the writes that a producer makes in 2 s if it waits for each confirmation. */
+function countWritesInTurn(streams: number, otherWritesPerSecond: number): number {
+  const node = createNode();
+  let [count, isWaiting] = [0, false];
+  for (let ms = 0; ms < 2_000; ms++, node.pass(1)) {
+    if ((ms * otherWritesPerSecond) % 1_000 < otherWritesPerSecond) node.write(-1 - (ms % 97));
+    if (isWaiting) continue;
+    isWaiting = true;
+    node.write(count++ % streams, () => (isWaiting = false));
+  }
+  return count;
+}
+
+test("a producer that waits for each confirmation keeps its pace beside many streams", () => {
+  expect(countWritesInTurn(1, 1_000)).toBe(2_000);
+});
+
+test("a producer that writes to many streams in turn keeps its pace on a quiet node", () => {
+  expect(countWritesInTurn(40, 0)).toBeGreaterThan(1_900);
+  expect(countWritesInTurn(40, 100)).toBeGreaterThan(1_900);
 });
 
 test("a write after a pause leaves at once, and no write is sent twice", () => {
