@@ -120,11 +120,16 @@ export class FlushSchedule {
   #startTimer(): ScheduledCall {
     return this.#options.scheduler.after(Math.round(this.#rotationMs / FLUSH_GROUPS), () => {
       this.#timer = undefined;
-      this.#group = (this.#group + 1) % FLUSH_GROUPS;
-      if (this.#group === 0) this.#adaptRotation();
-      this.#running ??= this.#flushOnce({ index: this.#group, count: FLUSH_GROUPS });
+      // While a write is running, the next group keeps its turn.
+      this.#running ??= this.#flushNextGroup();
       if (this.#unwritten > 0 && !this.#isClosed) this.#timer = this.#startTimer();
     });
+  }
+
+  #flushNextGroup(): Promise<void> {
+    this.#group = (this.#group + 1) % FLUSH_GROUPS;
+    if (this.#group === 0) this.#adaptRotation();
+    return this.#flushOnce({ index: this.#group, count: FLUSH_GROUPS });
   }
 
   #adaptRotation(): void {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FlushSchedule } from "#runtime/partition/flush-schedule";
-import type { StoreFlusher } from "#runtime/partition-store/index";
+import type { FlushGroup, StoreFlusher } from "#runtime/partition-store/index";
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -57,6 +57,32 @@ test("large records make the stores be written, and those that follow wait for i
   await held;
   expect(schedule.noteApplied(1, 1, MEBIBYTE)).toBeUndefined();
   expect(writes).toHaveLength(2);
+});
+
+test("every group of partitions is written in its turn, also if a write is slow", async () => {
+  const [timers, writes] = [[] as (() => void)[], [] as (() => void)[]];
+  const groups: number[] = [];
+  const flush = ({ index }: FlushGroup) => {
+    groups.push(index);
+    return new Promise<number>((resolve) => writes.push(() => resolve(0)));
+  };
+  const schedule = new FlushSchedule({
+    flusher: { flush, unwrittenRecords: 1, isBlocked: false } as unknown as StoreFlusher,
+    scheduler: { after: (_, run) => ({ cancel() {}, length: timers.push(run) }) },
+    clock: { nowMs: () => 0, monotonicMs: () => 0 },
+    writeDuration: { observe: () => undefined },
+    onFatal: (error) => expect.fail(error.message),
+  });
+  await schedule.noteApplied(0, 1, 100);
+
+  // Each write takes as long as two turns.
+  for (let turn = 1; turn <= 16; turn++) {
+    timers.shift()?.();
+    if (turn % 2 === 0) writes.shift()?.();
+    await new Promise(setImmediate);
+  }
+
+  expect(groups).toEqual([1, 2, 3, 4, 5, 6, 7, 0]);
 });
 
 /** Returns how often the stores are written in the second half of 20 s, under a steady load. */
