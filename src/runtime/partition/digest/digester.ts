@@ -1,5 +1,5 @@
 import { sleep } from "#async/sleep";
-import type { Scheduler } from "#base/clock";
+import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { KeyValueEngine } from "#engine";
 import { partitionDigest } from "#runtime/partition-store/index";
@@ -7,6 +7,7 @@ import { partitionDigest } from "#runtime/partition-store/index";
 export interface DigesterOptions {
   readonly engine: KeyValueEngine;
   readonly scheduler: Scheduler;
+  readonly clock: Clock;
   readonly logger: Logger;
   /** Returns the load of this node, from 0 to 1. */
   busyShare(): number;
@@ -16,17 +17,15 @@ export interface DigesterOptions {
 const PAUSE_MS = 20;
 /**
  * A node that is busier than `share` pauses for longer, so that its calls go first. It does so at
- * most `countMax` times while digests are waiting, since the leaders wait only for a limited time.
+ * most `countMax` times in `periodMs`, since the leaders wait only for a limited time.
  */
-const BUSY = { share: 0.5, pauseMs: 250, countMax: 480 };
+const BUSY = { share: 0.5, pauseMs: 250, countMax: 480, periodMs: 600_000 };
 
 /** Computes digests of the partitions of a node, one at a time, in the background. */
 export class Digester {
   readonly #options: DigesterOptions;
   #last: Promise<unknown> = Promise.resolve();
-  #waitingCount = 0;
-  /** The number of long pauses since no digest was waiting. */
-  #longPauses = 0;
+  #period = { endMs: 0, longPauses: 0 };
   readonly #closing = new AbortController();
 
   constructor(options: DigesterOptions) {
@@ -42,7 +41,6 @@ export class Digester {
     if (signal.aborted) return Promise.resolve(undefined);
     const { engine, logger } = this.#options;
     const snapshot = engine.snapshot();
-    if (this.#waitingCount++ === 0) this.#longPauses = 0;
     const computed = this.#last
       .then(() => partitionDigest(snapshot, partitionId, () => this.#pause()))
       .catch((error: unknown) => {
@@ -51,10 +49,7 @@ export class Digester {
         }
         return undefined;
       })
-      .finally(() => {
-        this.#waitingCount--;
-        return snapshot.release();
-      });
+      .finally(() => snapshot.release());
     this.#last = computed;
     return computed;
   }
@@ -66,8 +61,10 @@ export class Digester {
   }
 
   async #pause(): Promise<void> {
-    const { scheduler, busyShare } = this.#options;
-    const isLong = busyShare() > BUSY.share && this.#longPauses++ < BUSY.countMax;
+    const { scheduler, clock, busyShare } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs >= this.#period.endMs) this.#period = { endMs: nowMs + BUSY.periodMs, longPauses: 0 };
+    const isLong = busyShare() > BUSY.share && this.#period.longPauses++ < BUSY.countMax;
     await sleep(scheduler, isLong ? BUSY.pauseMs : PAUSE_MS, this.#closing.signal);
     this.#closing.signal.throwIfAborted();
   }

@@ -7,7 +7,7 @@ import { sequenceKey, TABLES, tablePrefix } from "#runtime/partition-store/keys"
 const ROWS = 2_560;
 const logger = { warn: (text: string) => expect.fail(text) } as unknown as Logger;
 
-/** Computes some digests that are requested together, and sums up the pauses that they take. */
+/** Computes some digests one after the other, and sums up the pauses that they take. */
 async function digestUnder(busyShare: number, count = 1) {
   const [engine, batch] = [new MemoryEngine(), new WriteBatch()];
   for (let row = 0; row < ROWS; row++) {
@@ -24,11 +24,13 @@ async function digestUnder(busyShare: number, count = 1) {
   const digester = new Digester({
     engine,
     scheduler,
+    clock: { nowMs: () => pausedMs, monotonicMs: () => pausedMs },
     logger,
     busyShare: () => busyShare,
   });
-  const digests = await Promise.all(Array.from({ length: count }, () => digester.compute(1)));
-  return { pausedMs, digests: [...new Set(digests)] };
+  const digests = new Set<string | undefined>();
+  for (let i = 0; i < count; i++) digests.add(await digester.compute(1));
+  return { pausedMs, digests: [...digests] };
 }
 
 test("a digest leaves a busy node's time to its calls", async () => {
@@ -38,7 +40,7 @@ test("a digest leaves a busy node's time to its calls", async () => {
   expect(busy).toEqual({ pausedMs: 2_500, digests: idle.digests });
 });
 
-test("a node that stays busy delays its digests by two minutes at most", async () => {
+test("a node that stays busy delays its digests by two minutes in ten at most", async () => {
   const [idle, busy] = [await digestUnder(0, 60), await digestUnder(1, 60)];
 
   expect(busy.pausedMs - idle.pausedMs).toBeGreaterThan(100_000);
