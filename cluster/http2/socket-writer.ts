@@ -112,7 +112,9 @@ export class SocketWriter {
     if (last > 0) this.#socket.uncork();
   }
 
-  readonly #onWritten = (): void => {
+  readonly #onWritten = (error?: Error | null): void => {
+    // After a failure the socket closes, and nothing more is written.
+    if (error) return;
     this.#isWriting = false;
     this.output.release();
     this.#owner.onWritten();
