@@ -6,6 +6,7 @@
  * previous draft: the stream appends a reset that tells readers to drop those messages. The handler
  * then commits the draft of the run that its journal has recorded.
  */
+import { compactBytes } from "#base/copy-bytes";
 import type { StreamCall, StreamOutcome, StreamRefusal, StreamWrite } from "#core/model/index";
 import {
   appendChunk,
@@ -50,7 +51,8 @@ export function openWriter(
   }
   const problem = findTooManyDiscarded(head);
   if (problem !== undefined) return problem;
-  const writer = { id, caller, reset, keeps, openedAt: head.end.position, draft: undefined };
+  const openedAt = head.end.position;
+  const writer = { id, caller, reset: compactBytes(reset), keeps, openedAt, draft: undefined };
   changeStreamHead(edit, { writer, touchedAtMs: edit.turn.nowMs });
   return streamSuccess(head, true);
 }
