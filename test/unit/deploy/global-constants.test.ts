@@ -18,7 +18,9 @@ const IN_MEMORY: Plugin = {
   name: "memory",
   setup({ onResolve, onLoad }) {
     onResolve({ filter: /./ }, ({ path }) => ({ path: `/project/${path}` }));
-    onLoad({ filter: /./ }, ({ path }) => ({ contents: MODULES[path.slice("/project/".length)] }));
+    onLoad({ filter: /./ }, ({ path }) => {
+      return { contents: MODULES[path.slice("/project/".length)] ?? expect.fail(path) };
+    });
   },
 };
 
