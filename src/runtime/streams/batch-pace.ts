@@ -5,7 +5,7 @@ const WINDOW_MS = 200;
 /** With fewer active streams, waiting would save little. */
 const ACTIVE_STREAMS_MIN = 16;
 const GATHER_MS = 10;
-/** A wait that gathers fewer writes was in vain, and is the last one of its window. */
+/** A wait that gathers fewer writes saves too little. */
 const GATHERED_WRITES_MIN = 4;
 /** A producer that writes this soon after a confirmation has been waiting for it. */
 const FOLLOW_UP_MS = 2;
@@ -33,6 +33,7 @@ export class StreamBatchPacer {
   #activeCount = 0;
   /** The number of writes since the queues last sent together. */
   #writeCount = 0;
+  #lastWriteAtMs = 0;
   #hasWaitingProducer = false;
   #timer: ScheduledCall | undefined;
   #isDeferred = false;
@@ -54,6 +55,7 @@ export class StreamBatchPacer {
     if (nowMs - (confirmedAtMs ?? -Infinity) < FOLLOW_UP_MS) this.#hasWaitingProducer = true;
     this.#streamsInWindow.set(streamId, -Infinity);
     this.#writeCount++;
+    this.#lastWriteAtMs = nowMs;
     if (this.#gathered.length > 0 && !this.#isWorthWaiting) this.#sendAfterInput();
   }
 
@@ -80,8 +82,13 @@ export class StreamBatchPacer {
     this.#isDeferred = true;
   }
 
+  /**
+   * A wait that was in vain is the last one of its window. If no write came in its second half, all
+   * producers were probably waiting for it.
+   */
   readonly #endWait = (): void => {
-    if (this.#writeCount < GATHERED_WRITES_MIN) this.#activeCount = 0;
+    const isQuiet = this.#options.clock.monotonicMs() - this.#lastWriteAtMs > GATHER_MS / 2;
+    if (isQuiet || this.#writeCount < GATHERED_WRITES_MIN) this.#activeCount = 0;
     this.#sendAll();
   };
 

@@ -66,25 +66,24 @@ test("many fast producers do not wait for the time to pass", () => {
 });
 
 /** Counts the writes that a producer makes in 2 s if it waits for each confirmation. */
-function countWritesInTurn(streams: number, otherWritesPerSecond: number): number {
+function countWritesInTurn(streams: number, otherWritesPerSecond: number, producers = 1): number {
   const node = createNode();
-  let [count, isWaiting] = [0, false];
+  let [count, waiting] = [0, 0];
   for (let ms = 0; ms < 2_000; ms++, node.pass(1)) {
     if ((ms * otherWritesPerSecond) % 1_000 < otherWritesPerSecond) node.write(-1 - (ms % 97));
-    if (isWaiting) continue;
-    isWaiting = true;
-    node.write(count++ % streams, () => (isWaiting = false));
+    for (; waiting < producers; waiting++) node.write(count++ % streams, () => waiting--);
   }
-  return count;
+  return count / producers;
 }
 
 test("a producer that waits for each confirmation keeps its pace beside many streams", () => {
   expect(countWritesInTurn(1, 1_000)).toBe(2_000);
 });
 
-test("a producer that writes to many streams in turn keeps its pace on a quiet node", () => {
+test("producers that write to many streams in turn keep their pace on a quiet node", () => {
   expect(countWritesInTurn(40, 0)).toBeGreaterThan(1_900);
   expect(countWritesInTurn(40, 100)).toBeGreaterThan(1_900);
+  expect(countWritesInTurn(80, 0, 8)).toBeGreaterThan(1_900);
 });
 
 test("a write after a pause leaves at once, and no write is sent twice", () => {
