@@ -19,7 +19,7 @@ const PAUSE_MS = 20;
  * A node that is busier than `share` pauses for longer, so that its calls go first. It does so at
  * most `countMax` times in `periodMs`, since the leaders wait only for a limited time.
  */
-const BUSY = { share: 0.5, pauseMs: 250, countMax: 480, periodMs: 600_000 };
+const BUSY = { share: 0.5, pauseMs: 250, countMax: 480, periodMs: 900_000 };
 
 /** Computes digests of the partitions of a node, one at a time, in the background. */
 export class Digester {

@@ -40,7 +40,7 @@ test("a digest leaves a busy node's time to its calls", async () => {
   expect(busy).toEqual({ pausedMs: 2_500, digests: idle.digests });
 });
 
-test("a node that stays busy delays its digests by two minutes in ten at most", async () => {
+test("a node that stays busy delays its digests by two minutes in fifteen at most", async () => {
   const [idle, busy] = [await digestUnder(0, 60), await digestUnder(1, 60)];
 
   expect(busy.pausedMs - idle.pausedMs).toBeGreaterThan(100_000);
