@@ -75,7 +75,9 @@ export function beginDraft(
 }
 
 export function writerEndedRefusal(head: StreamHead): StreamRefusal {
-  const rest = "has another draft by now, or its writer has ended";
+  const rest = head.isClosed
+    ? "is closed, so its writer has ended"
+    : "has another draft by now, or its writer has ended";
   return streamRefusal("STREAM_WRITER_ENDED", head, rest);
 }
 

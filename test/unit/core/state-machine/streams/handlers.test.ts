@@ -67,6 +67,16 @@ async function run(...words: string[]): Promise<string> {
 describe("a draft", () => {
   beforeEach(() => streams.call("a", openOf("w")).then(() => undefined));
 
+  test("says so if its stream has been closed meanwhile", async () => {
+    const draft = await run("Do");
+    await streams.write(appendOf(["end"], { closes: true }));
+
+    expect(await streams.write(appendOf(["not"], { draft }))).toMatchObject({
+      code: "STREAM_WRITER_ENDED",
+      message: expect.stringContaining("is closed"),
+    });
+  });
+
   test("of a failed run is taken back by a reset, and what others have appended stays", async () => {
     const first = await run("Do", "not");
     await streams.write(appendOf(["other"]));
