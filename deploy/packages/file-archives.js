@@ -15,7 +15,9 @@ export function tarball(files) {
     if (Buffer.byteLength(name) > TAR_NAME_BYTES) throw new Error(`${name} is too long for tar`);
     return { name, data: Buffer.from(content) };
   });
-  return gzipSync(createTar(entries, { attrs: TAR_ATTRIBUTES }), { level: 9, mtime: 0 });
+  // An archive ends with two empty blocks, which `createTar` leaves out at some sizes.
+  const tar = Buffer.concat([createTar(entries, { attrs: TAR_ATTRIBUTES }), Buffer.alloc(1024)]);
+  return gzipSync(tar, { level: 9, mtime: 0 });
 }
 
 /** @param {Map<string, string | Buffer>} files contents by path */
