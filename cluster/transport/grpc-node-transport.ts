@@ -358,6 +358,7 @@ export class GrpcNodeTransport implements NodeTransport {
       this.#assign(peers, isBusy ? undefined : this.#options.closeNodes?.());
     }
     for (const peer of peers) peer.tick(pauseMs);
+    for (const peer of peers) peer.repeatReports(peers);
   }
 
   /**

@@ -82,6 +82,8 @@ export class Peer {
   #usedAtMs = 0;
   #machine: string | undefined;
   readonly #gossipThrottle = new GossipThrottle();
+  /** True if a report that a node is down may not have reached the peer. */
+  #hasMissedReports = false;
   /** When the peer was declared down for silence. Cleared by a restart or another failure. */
   #silencedAtMs: number | undefined;
   #generation: number;
@@ -336,9 +338,19 @@ export class Peer {
    * nodes that this node has itself found silent, since the peer would otherwise miss those.
    */
   tell(report: PeerFailureReport): void {
-    const isMissed = report.isOwn && report.kind === "silent";
-    if (this.#state !== "up" || !this.#dialer.isOpen) return;
-    if (isMissed || !this.#rest.isResting) this.#sendPing(this.#nowMs(), report);
+    const isUrgent = report.isOwn && report.kind === "silent";
+    const isConnected = this.#state === "up" && this.#dialer.isOpen;
+    if (isConnected && (isUrgent || !this.#rest.isResting)) this.#sendPing(this.#nowMs(), report);
+    else if (report.kind === "lost") this.#hasMissedReports = true;
+  }
+
+  /** Tells the peer which of `peers` are down, if it may have missed the reports of that. */
+  repeatReports(peers: readonly Peer[]): void {
+    if (!this.#hasMissedReports || this.#state !== "up" || this.#rest.isResting) return;
+    this.#hasMissedReports = false;
+    for (const { nodeId, isDown } of peers) {
+      if (isDown) this.tell({ nodeId, kind: "lost", isOwn: false });
+    }
   }
 
   /** Pings a rarely pinged peer, because it or a node on its machine was reported silent. */
@@ -404,6 +416,7 @@ export class Peer {
   #opened(streams: PeerStreams): void {
     const { raft } = streams;
     this.#lastPing = undefined;
+    this.#hasMissedReports = true;
     this.#output.attach(streams);
     this.#outboundRaft = raft;
     this.#bytesReturned = raft.bytesRead;

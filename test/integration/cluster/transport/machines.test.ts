@@ -144,3 +144,20 @@ test("a node that ends is down also for those that were never connected with it"
   await second.nextChange(4, false);
   expect(second.transport.isAlive(3)).toBe(true);
 });
+
+test("a node that comes later learns which nodes have gone down before", async () => {
+  const [first, second, third, fourth] = await start("aabb");
+  nodes.pop();
+  await fourth.stop();
+  await first.nextChange(4, false);
+
+  const options = { settings: SETTINGS, machine: "a", closeNodes: () => new Set<number>() };
+  const late = await TestNode.start({ nodeId: 5 }, options);
+  nodes.push(late);
+  for (const [i, { nodeId, address }] of [first, second, third, fourth].entries()) {
+    late.transport.setPeer(nodeId, { address, generation: 1, machine: "aabb"[i] });
+  }
+
+  await late.nextChange(4, false);
+  expect(statesOf(late)).toEqual(["up", "unused", "unused", "down"]);
+});
