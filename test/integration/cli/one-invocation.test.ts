@@ -130,6 +130,8 @@ describe("rerun", () => {
       `SELECT count(*) AS length FROM sys_journal WHERE id = '${id}'`,
     )) as { length: number }[];
     const described = await json<{ journal_bytes: number }>(`invocations describe ${id}`);
+    // A list answers with what the index has after a second, but this statement waits for it.
+    await sql("SELECT count(*) FROM sys_invocation");
     const answer = await fetch(`${node.admin}/stet/invocations?sort=journal`);
     const { invocations } = (await answer.json()) as InvocationList;
 
