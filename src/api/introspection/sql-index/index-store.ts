@@ -60,7 +60,7 @@ const GONE = [
  * The version of the index's contents. Increase it when a code change alters the values that are
  * stored in existing columns.
  */
-const FORMAT = 2;
+const FORMAT = 3;
 const ID_BYTES = 24;
 /** An id begins with its partition key; the rest is random, or a digest. */
 const PARTITION_KEY_BYTES = 8;
@@ -488,13 +488,12 @@ function partitionKeyIn(id: Uint8Array): bigint {
 }
 
 /**
- * Returns the 64-bit row key of an invocation id, folded from the id's random part. The index
- * assumes that invocations created in the same millisecond have different keys.
+ * Returns the 64-bit row key of an invocation id, which is folded from all of the id's bytes. The
+ * index assumes that invocations created in the same millisecond have different keys.
  */
 export function rowKeyOf(id: Uint8Array): bigint {
   for (let i = 0; i < 8; i++) {
-    const at = PARTITION_KEY_BYTES + i;
-    keyView.setUint8(i, (id[at] as number) ^ (id[at + 8] as number));
+    keyView.setUint8(i, (id[i] as number) ^ (id[i + 8] as number) ^ (id[i + 16] as number));
   }
   return keyView.getBigUint64(0);
 }
