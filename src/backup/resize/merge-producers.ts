@@ -15,12 +15,11 @@ import {
 } from "#core/state-machine/index";
 import { type PartitionKeyRange, uniformPartitionKeyRange } from "#partitioning";
 import {
-  concat,
+  prefixedTextKey,
   readTextKey,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
-  textKey,
 } from "#runtime/partition-store/keys";
 import type { RowTransfer } from "./transfer.ts";
 
@@ -48,7 +47,7 @@ export async function mergeSubscriptionOffsets(
   }
   for (const id of new Set(shares.flatMap(({ rows }) => [...rows.keys()]))) {
     const row = mergeRows(shares, id);
-    const key = concat(tablePrefix(target, TABLES.producer), textKey(id));
+    const key = prefixedTextKey(tablePrefix(target, TABLES.producer), id);
     if (row !== undefined) await transfer.put(key, encode(producerRowCodec, row));
   }
 }

@@ -8,13 +8,13 @@ import {
   invocationKey,
   leadingUint64OfKey,
   prefixEnd,
+  prefixedTextKey,
   readTextKey,
   readUint64,
   sequenceKey,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
-  textKey,
   uint64Key,
 } from "../keys.ts";
 
@@ -41,7 +41,7 @@ export const KEYED_BY_ID: KeyForm<InvocationId> = {
 };
 
 export const KEYED_BY_TEXT: KeyForm<string> = {
-  key: (prefix, text) => concat(prefix, textKey(text)),
+  key: prefixedTextKey,
   readKey: (key) => readTextKey(key.subarray(TABLE_PREFIX_BYTES)),
 };
 
