@@ -72,13 +72,22 @@ const OWNER_AT = TABLE_PREFIX_BYTES + 8;
 const KIND_AT = OWNER_AT + 24;
 const RUN_AT = KIND_AT + 5;
 
+/** For each kind of timer, the names of the fields that hold the parts of its key. */
+const FIELD_NAMES = Object.fromEntries(
+  Object.entries(KINDS).map(([kind, { fields }]) => [
+    kind,
+    Object.fromEntries(Object.entries(fields).map(([field, part]) => [part, field])),
+  ]),
+) as Record<AnyTimer["kind"], { readonly owner: string } & Partial<Record<keyof Parts, string>>>;
+
 function partsOf(timer: AnyTimer): Parts {
-  // Every call ends with such a timer, and the loop below is slow.
-  if (timer.kind === "completion") return { owner: timer.invocationId, number: 0, run: 0 };
-  const parts: Record<string, unknown> = { owner: "", number: 0, run: 0 };
-  const fields: Readonly<Record<string, string>> = KINDS[timer.kind].fields;
-  for (const field in fields) parts[fields[field] as string] = timer[field as "timeMs"];
-  return parts as unknown as Parts;
+  const { owner, number, run } = FIELD_NAMES[timer.kind];
+  const fields = timer as unknown as Readonly<Record<string, unknown>>;
+  return {
+    owner: fields[owner] as InvocationId,
+    number: number === undefined ? 0 : (fields[number] as number),
+    run: run === undefined ? 0 : (fields[run] as number),
+  };
 }
 
 /** The table that has the row of a timer. */
