@@ -20,7 +20,7 @@ const SETTLE_MS = 600;
 
 interface Cost {
   readonly cpuUs: number;
-  readonly answers: number;
+  readonly requests: number;
 }
 
 /** How the second server differs from the first. */
@@ -89,8 +89,8 @@ async function runPair(options: Options, directory: string, feature: Feature): P
       };
       for (const server of servers) await run(server, WARMUP_MS);
       const costs = await takeTurns(servers, rounds * TURNS_PER_ROUND, run);
-      const [before = 0, after = 0] = costs.map((cost) => cost.cpuUs / cost.answers);
-      const calls = costs.reduce((sum, { answers }) => sum + answers, 0);
+      const [before = 0, after = 0] = costs.map((cost) => cost.cpuUs / cost.requests);
+      const calls = costs.reduce((sum, { requests }) => sum + requests, 0);
       const figures = [`${before.toFixed(1)} µs`, `${after.toFixed(1)} µs`];
       rows.push([name, ...figures, (after / before).toFixed(3), String(calls)]);
     }
@@ -111,15 +111,15 @@ async function takeTurns(
   run: (server: Server, durationMs: number) => Promise<number>,
 ): Promise<readonly Cost[]> {
   await sleep(SETTLE_MS);
-  const tallies = servers.map((server) => ({ server, startCpuMs: server.cpuMs, answers: 0 }));
+  const tallies = servers.map((server) => ({ server, startCpuMs: server.cpuMs, requests: 0 }));
   for (let turn = 0; turn < count; turn++) {
     for (const tally of turn % 2 === 0 ? tallies : tallies.toReversed()) {
-      tally.answers += await run(tally.server, TURN_MS);
+      tally.requests += await run(tally.server, TURN_MS);
     }
   }
   await sleep(SETTLE_MS);
-  return tallies.map(({ server, startCpuMs, answers }) => ({
+  return tallies.map(({ server, startCpuMs, requests }) => ({
     cpuUs: (server.cpuMs - startCpuMs) * 1_000,
-    answers,
+    requests,
   }));
 }
