@@ -39,8 +39,15 @@ interface Chat {
 }
 
 const REST_MS = 180_000;
+/** So many streams are written at once, for a while, that nodes gather their appends. */
+const CROWD = { streams: 60, durationMs: 1_200 };
 const VIEWS = ["all", "committed"] as const;
 const USUAL_FAULTS: readonly FaultKind[] = ["crash", "freeze", "transfer", "partition", "handlers"];
+
+function chatOf(name: string): Chat {
+  const address = { scope: undefined, name };
+  return { address, answered: [], acknowledged: new Map(), read: new Map() };
+}
 
 /**
  * Steps write drafts and clients append, on whole nodes with faults, while readers follow on all
@@ -55,7 +62,8 @@ export class StreamSimulation {
   readonly #caller: SimCaller;
   readonly #client: StreamClient;
   readonly #steps: StepLedger = { journaled: new Map(), committed: new Set(), runs: 0 };
-  readonly #chats: readonly Chat[];
+  readonly #chats = ["red", "green"].map(chatOf);
+  readonly #crowd = Array.from({ length: CROWD.streams }, (_, i) => chatOf(`crowd-${i}`));
   #isDisturbed = true;
   #kills = 0;
   #resets = 0;
@@ -76,12 +84,6 @@ export class StreamSimulation {
     const { servers } = this.#cluster;
     this.#caller = new SimCaller({ world, ledger, servers: () => servers }, world.random.fork());
     this.#client = new StreamClient(world, servers);
-    this.#chats = ["red", "green"].map((name) => ({
-      address: { scope: undefined, name },
-      answered: [],
-      acknowledged: new Map(),
-      read: new Map(),
-    }));
   }
 
   /** Runs to the end; throws on the first violation. */
@@ -89,7 +91,7 @@ export class StreamSimulation {
     this.#world.afterEvent = () => this.#cluster.check();
     try {
       await this.#play();
-      for (const chat of this.#chats) this.#check(chat);
+      for (const chat of [...this.#chats, ...this.#crowd]) this.#check(chat);
       await this.#cluster.converge();
       this.#cluster.check();
     } catch (error) {
@@ -124,13 +126,15 @@ export class StreamSimulation {
         this.#followByHandler(chat),
       ]),
     );
-    const writers = this.#watch(
-      chats.flatMap((chat) => [
+    const crowdDelayMs = this.#random.nextBelow(4_000);
+    const writers = this.#watch([
+      ...chats.flatMap((chat) => [
         this.#converse(chat),
         this.#append(chat, "once"),
         this.#append(chat, "producer"),
       ]),
-    );
+      ...this.#crowd.map((chat) => this.#joinCrowd(chat, crowdDelayMs)),
+    ]);
     await this.#disturb();
     await cluster.until(writers, REST_MS, () => "a writer does not end");
     const close = appendOf([], { closes: true });
@@ -218,10 +222,14 @@ export class StreamSimulation {
   }
 
   /** A producer repeats an append until it is answered; a plain client sends each only once. */
-  async #append({ address, acknowledged }: Chat, id: "once" | "producer"): Promise<void> {
+  async #append(
+    { address, acknowledged }: Chat,
+    id: "once" | "producer",
+    untilMs = Number.POSITIVE_INFINITY,
+  ): Promise<void> {
     const messages: string[] = [];
     acknowledged.set(id, messages);
-    for (let sequence = 0; this.#isDisturbed; sequence++) {
+    for (let sequence = 0; this.#isDisturbed && this.#world.nowMs < untilMs; sequence++) {
       const message = `${id} ${sequence}`;
       const producer = id === "once" ? undefined : { id, epoch: 0, sequence };
       const append = appendOf([message], { producer });
@@ -230,6 +238,15 @@ export class StreamSimulation {
       else if (outcome !== undefined) this.#ledger.violate(`${message}: ${outcome.message}`);
       await this.#client.pause(this.#random.nextBelow(id === "once" ? 60 : 400));
     }
+  }
+
+  /** Writes a stream of the crowd, and then reads it. */
+  async #joinCrowd(chat: Chat, delayMs: number): Promise<void> {
+    await this.#client.insist(chat.address, { kind: "ensure" });
+    await this.#client.pause(delayMs);
+    await this.#append(chat, "once", this.#world.nowMs + CROWD.durationMs);
+    await this.#client.insist(chat.address, appendOf([], { closes: true }));
+    await this.#follow(chat, this.#cluster.servers[0] as SimServer, "committed");
   }
 
   /** Reads to the end. After a failure or a reload it resumes by its offset, on any node. */
