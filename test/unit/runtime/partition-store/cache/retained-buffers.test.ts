@@ -4,7 +4,9 @@ import { expect, test } from "vitest";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import type { Command } from "#core/state-machine/index";
 import { START_MS, TestPartition } from "#fixtures/partition";
-import { command, invoke, local, workflowTarget } from "#fixtures/partition-commands";
+import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition-commands";
+import { createOf, streamCall, streamRequestOf } from "#fixtures/stream-commands";
+import { StreamPartition } from "#fixtures/stream-partition";
 
 const PACKET_BYTES = 64 * 1024;
 const ID = local("order");
@@ -44,4 +46,20 @@ test.for([1, 300, 5_000])("cached values of %i bytes do not keep their packets",
   ]) {
     expect(kept?.buffer.byteLength).toBeLessThanOrEqual(2 * (kept?.length ?? 0));
   }
+});
+
+test("the reset of a stream's writer does not keep its packet", async () => {
+  const streams = new StreamPartition(await TestPartition.open());
+  await streams.write(createOf());
+  await streams.apply(invoke(ID));
+  const token = streams.partition.store.appliedIndex;
+  const reset = new Uint8Array(300).fill(7);
+  const open = streamRequestOf({ kind: "open", writer: "writer", reset, keeps: false });
+  const events = [PIN, streamCall(open, 1)];
+
+  await streams.apply(receivedInPacket({ kind: "attempt-event", invocationId: ID, token, events }));
+
+  const kept = (await streams.head())?.writer?.reset;
+  expect(kept).toEqual(reset);
+  expect(kept?.buffer.byteLength).toBeLessThanOrEqual(2 * reset.length);
 });
