@@ -83,6 +83,7 @@ test("a producer that waits for each confirmation keeps its pace beside many str
 test("producers that write to many streams in turn keep their pace on a quiet node", () => {
   expect(countWritesInTurn(40, 0)).toBeGreaterThan(1_900);
   expect(countWritesInTurn(40, 100)).toBeGreaterThan(1_900);
+  expect(countWritesInTurn(40, 200)).toBeGreaterThan(1_800);
   expect(countWritesInTurn(80, 0, 8)).toBeGreaterThan(1_900);
 });
 
