@@ -99,6 +99,9 @@ export class GrpcNodeTransport implements NodeTransport {
       peerChanged: (change) => this.#peerChanged(change),
       hurryTick: () => this.#hurryTick(),
       spread: (report) => this.#gossip(report),
+      downNodes: () =>
+        [...this.#peers.values()].flatMap((peer) => (peer.isDown ? peer.nodeId : [])),
+      verify: (nodeId) => this.#peers.get(nodeId)?.verify(),
       refused: (error, address) => this.#refused(error, address),
     };
     this.#localCalls = new PendingCalls(scheduler, (id) => {
@@ -358,7 +361,6 @@ export class GrpcNodeTransport implements NodeTransport {
       this.#assign(peers, isBusy ? undefined : this.#options.closeNodes?.());
     }
     for (const peer of peers) peer.tick(pauseMs);
-    for (const peer of peers) peer.repeatReports(peers);
   }
 
   /**

@@ -28,6 +28,10 @@ export interface SharedLinkDependencies
   hurryTick(): void;
   /** Gossips that a node is silent or down, whether this node or a peer has noticed it. */
   spread(report: PeerFailureReport): void;
+  /** Returns the ids of the peers that are down. */
+  downNodes(): readonly number[];
+  /** Finds out whether a node is alive, which is down for a peer. */
+  verify(nodeId: number): void;
   /** Called when another node refuses a connection from this node. */
   refused(error: ClusterError, address: string): void;
 }

@@ -82,8 +82,6 @@ export class Peer {
   #usedAtMs = 0;
   #machine: string | undefined;
   readonly #gossipThrottle = new GossipThrottle();
-  /** True if a report that a node is down may not have reached the peer. */
-  #hasMissedReports = false;
   /** When the peer was declared down for silence. Cleared by a restart or another failure. */
   #silencedAtMs: number | undefined;
   #generation: number;
@@ -338,19 +336,9 @@ export class Peer {
    * nodes that this node has itself found silent, since the peer would otherwise miss those.
    */
   tell(report: PeerFailureReport): void {
-    const isUrgent = report.isOwn && report.kind === "silent";
-    const isConnected = this.#state === "up" && this.#dialer.isOpen;
-    if (isConnected && (isUrgent || !this.#rest.isResting)) this.#sendPing(this.#nowMs(), report);
-    else if (report.kind === "lost") this.#hasMissedReports = true;
-  }
-
-  /** Tells the peer which of `peers` are down, if it may have missed the reports of that. */
-  repeatReports(peers: readonly Peer[]): void {
-    if (!this.#hasMissedReports || this.#state !== "up" || this.#rest.isResting) return;
-    this.#hasMissedReports = false;
-    for (const { nodeId, isDown } of peers) {
-      if (isDown) this.tell({ nodeId, kind: "lost", isOwn: false });
-    }
+    const isMissed = report.isOwn && report.kind === "silent";
+    if (this.#state !== "up" || !this.#dialer.isOpen) return;
+    if (isMissed || !this.#rest.isResting) this.#sendPing(this.#nowMs(), report);
   }
 
   /** Pings a rarely pinged peer, because it or a node on its machine was reported silent. */
@@ -370,6 +358,11 @@ export class Peer {
     if (!this.#isUnused) return;
     this.#change("down", "silent");
     this.start();
+  }
+
+  /** Connects to an unused peer. It still counts as alive, unless the attempt shows otherwise. */
+  verify(): void {
+    if (this.#isUnused) this.start();
   }
 
   /** Closes all streams, and fails the pending calls. */
@@ -416,7 +409,6 @@ export class Peer {
   #opened(streams: PeerStreams): void {
     const { raft } = streams;
     this.#lastPing = undefined;
-    this.#hasMissedReports = true;
     this.#output.attach(streams);
     this.#outboundRaft = raft;
     this.#bytesReturned = raft.bytesRead;
@@ -520,6 +512,7 @@ export class Peer {
       need,
       silentNode: report?.kind === "silent" ? report.nodeId : 0,
       lostNode: report?.kind === "lost" ? report.nodeId : 0,
+      downNodes: this.#environment.downNodes(),
     });
   }
 
@@ -540,9 +533,10 @@ export class Peer {
     const isAwaited = wasResting && !this.#rest.isResting;
     const isAnswered = isAwaited || this.#rest.isAnswerDue(nowMs);
     if (isAnswered && this.#dialer.isOpen) this.#sendPing(nowMs);
-    const { spread } = this.#environment;
+    const { spread, verify } = this.#environment;
     if (silentNode !== 0) spread({ nodeId: silentNode, kind: "silent", isOwn: false });
     if (lostNode !== 0) spread({ nodeId: lostNode, kind: "lost", isOwn: false });
+    for (const nodeId of ping.downNodes) verify(nodeId);
     if (echoedAtMs === undefined) return;
     this.#detector.echo(echoedAtMs);
     this.#rttMs = Math.max(nowUs - echoedUs - heldUs, 0) / 1000;

@@ -52,8 +52,10 @@ export interface Ping {
    * itself.
    */
   readonly silentNode: number;
-  /** A node that the sender considers down, or 0. */
+  /** A node that has just gone down for the sender or for one of its peers, or 0. */
   readonly lostNode: number;
+  /** All nodes that are down for the sender. Older versions send none. */
+  readonly downNodes: readonly number[];
 }
 
 /** The ping rates that a node can request from a peer. */
@@ -150,6 +152,7 @@ const pingCodec = messageOf<Ping>({
   need: omittedIfEmpty(5, uint, 0),
   silentNode: omittedIfEmpty(6, uint, 0),
   lostNode: omittedIfEmpty(7, uint, 0),
+  downNodes: repeated(8, uint),
 });
 
 /** The protobuf tag of a Raft message in a batch: field 1, length-delimited. */

@@ -1,7 +1,7 @@
 // Method: real sockets on the loopback interface; nodes of several machines, which differ by name.
 // Compared: which nodes are connected, and which changes they report. Times are not compared.
 import { afterEach, expect, test } from "vitest";
-import type { PeerState } from "#transport";
+import type { NodeTransportSettings, PeerState } from "#transport";
 import { TestNode } from "./transport-harness.ts";
 
 /** Nodes that need nothing of each other hardly ever ping. */
@@ -22,13 +22,13 @@ afterEach(async () => {
 async function start(
   machines: string,
   groups: readonly (readonly number[])[] = [],
-  idleMs = 3_600_000,
+  timings: Partial<NodeTransportSettings> = {},
 ) {
   for (const [i, machine] of [...machines].entries()) {
     const closeNodes = () => new Set(groups.filter((group) => group.includes(i + 1)).flat());
     // The last one is frozen in some tests, and then notices nothing itself.
     const silenceMs = i === machines.length - 1 ? 3_600_000 : SETTINGS.silenceMs;
-    const settings = { ...SETTINGS, idleMs, silenceMs };
+    const settings = { ...SETTINGS, idleMs: 3_600_000, silenceMs, ...timings };
     nodes.push(await TestNode.start({ nodeId: i + 1 }, { settings, machine, closeNodes }));
   }
   const peers = nodes.map(({ nodeId, address }, i) => ({ nodeId, address, machine: machines[i] }));
@@ -63,7 +63,7 @@ test("nodes of a machine connect with its first one, and with others when they c
 });
 
 test("connections that are used no more close, and open again", async () => {
-  const [, second, third] = await start("aaa", [], 500);
+  const [, second, third] = await start("aaa", [], { idleMs: 500 });
   await Promise.all([second.nextChange(1, true), third.nextChange(1, true)]);
   for (const node of [second, third]) {
     node.transport.register("contracts.list", async () => new Uint8Array([node.nodeId]));
@@ -160,4 +160,35 @@ test("a node that comes later learns which nodes have gone down before", async (
 
   await late.nextChange(4, false);
   expect(statesOf(late)).toEqual(["up", "unused", "unused", "down"]);
+});
+
+test("a node that is down for one peer alone stays alive for the others", async () => {
+  const [first, second, , fourth] = await start("aabb");
+  await Promise.all([second.nextChange(1, true), first.nextChange(3, true)]);
+  const options = { settings: SETTINGS, machine: "a", closeNodes: () => new Set([4]) };
+  const misled = await TestNode.start({ nodeId: 5 }, options);
+  nodes.push(misled);
+  const gone = await TestNode.start({ nodeId: 4 });
+  await gone.stop();
+  misled.transport.setPeer(4, { address: gone.address, generation: 1, machine: "b" });
+  await misled.nextChange(4, false);
+
+  misled.transport.setPeer(1, { address: first.address, generation: 1, machine: "a" });
+
+  await Promise.all([first.nextChange(4, true), fourth.nextChange(1, true)]);
+  const changes = [first, second].flatMap((node) => node.changes.items);
+  expect(changes.filter(({ nodeId, isAlive }) => nodeId === 4 && !isAlive)).toEqual([]);
+});
+
+test("links that rest pass on that a node is down", async () => {
+  const [first, second, , fourth] = await start("aaaa", [], { restPingMs: 5_000 });
+  await Promise.all([first.nextChange(4, true), second.nextChange(1, true)]);
+  // New links rest after some ten pings.
+  await new Promise((resolve) => setTimeout(resolve, 15 * SETTINGS.pingMs));
+
+  nodes.pop();
+  await fourth.stop();
+
+  await second.nextChange(4, false);
+  expect(second.transport.isAlive(3)).toBe(true);
 });

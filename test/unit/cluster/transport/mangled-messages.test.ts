@@ -57,7 +57,7 @@ function written(write: (writer: ByteWriter) => void): Uint8Array {
 
 const raftBatch = written((writer) => {
   writeRaftMessage(writer, 3, raftMessage());
-  const need = { busyPermille: 1, need: 2, silentNode: 3, lostNode: 4 };
+  const need = { busyPermille: 1, need: 2, silentNode: 3, lostNode: 4, downNodes: [4, 5] };
   writePing(writer, { sentAtUs: 1_000_000, echoedUs: 5, heldUs: 7, ...need });
   writeRaftMessage(writer, 4, createMessage("heartbeat", 1));
 });

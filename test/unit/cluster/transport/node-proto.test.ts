@@ -135,7 +135,7 @@ describe("the Raft codec", () => {
 
   test("reads what it wrote, every field and in order", () => {
     const writer = new ByteWriter();
-    const news = { silentNode: 7, lostNode: 0 };
+    const news = { silentNode: 7, lostNode: 0, downNodes: [4, 300] };
     const ping = { sentAtUs: 2 ** 45, echoedUs: 3, heldUs: 0, busyPermille: 250, need: 2, ...news };
     const seen: unknown[] = [];
 
