@@ -81,9 +81,14 @@ export class StartupServer implements PortServers {
 }
 
 function explain(response: HttpResponse, message: string): void {
-  const body = JSON.stringify({ message, code: "NODE_STARTING", restate_code: null });
-  const headers = { "content-type": "application/json", "retry-after": RETRY_AFTER_S };
-  answer(response, { status: ERRORS.NODE_STARTING.status, headers, body });
+  const code = "NODE_STARTING";
+  const body = JSON.stringify({ message, code, restate_code: null });
+  const headers = {
+    "content-type": "application/json",
+    "retry-after": RETRY_AFTER_S,
+    "stet-error": code,
+  };
+  answer(response, { status: ERRORS[code].status, headers, body });
 }
 
 /**

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import { StartupServer } from "#platform/listener/startup-server";
+import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 interface Answer {
   readonly status: number | undefined;
@@ -78,6 +79,14 @@ test("an EventSource, which gives up after a 503, is told to come back", async (
 
   expect([answer.status, answer.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
   expect(await answer.text()).toBe("retry: 1000\n\n");
+});
+
+test("a command says that the node is starting, and does not blame its address", async () => {
+  const variables = { RESTATE_ADMIN_URL: `http://127.0.0.1:${port}` };
+
+  const { noted } = await runCommand("services list", { variables });
+
+  expect(noted).toMatch(/This node waits for stet-2\s+NODE_STARTING/);
 });
 
 test.each(CLIENTS)("requests over %s are told what a long start waits for", async (_name, get) => {
