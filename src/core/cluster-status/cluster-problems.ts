@@ -79,6 +79,13 @@ interface Finding {
   readonly action: string | undefined;
 }
 
+/** The texts that begin with a verb, in the form for several nodes. */
+const PLURALS: Readonly<Record<string, string>> = {
+  " is down": " are down",
+  " does not report": " do not report",
+  " is starting, and takes no calls yet": " are starting, and take no calls yet",
+};
+
 function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
   const findings: Finding[] = [];
   const add = (node: StatusNodeReply, text: string, action?: string): void => {
@@ -118,10 +125,11 @@ function mergeFindings(findings: readonly Finding[]): ClusterProblem[] {
     if (known === undefined) found.set(text, { nodes: [name], ...(action && { action }) });
     else known.nodes.push(name);
   }
-  return Array.from(found, ([text, { nodes: names, action }]) => ({
-    message: `${plural(names.length, "Node")} ${names.join(", ")}${text}`,
-    ...(action === undefined ? {} : { action }),
-  }));
+  return Array.from(found, ([text, { nodes: names, action }]) => {
+    const predicate = (names.length > 1 && PLURALS[text]) || text;
+    const message = `${plural(names.length, "Node")} ${names.join(", ")}${predicate}`;
+    return { message, ...(action === undefined ? {} : { action }) };
+  });
 }
 
 /** Describes the problems of a node whose version does not report conditions. */

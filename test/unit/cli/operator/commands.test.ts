@@ -177,6 +177,8 @@ describe("cluster status", () => {
       exitCode: 1,
       printed: 'degraded\n  Node N3 ("node-3") is down',
     });
+    const weaker = status({ nodes: [first as never, { ...node(2), isAlive: false }, down] });
+    expect((await run("cluster health", weaker)).printed).toContain('N3 ("node-3") are down');
     const out = await run("cluster health", status({ partitions: [leaderless] }));
     expect(out.printed).toMatch(/^unavailable\n {2}Partition 0: No leader/);
     const { metadata: _metadata, ...headless } = status();
