@@ -17,9 +17,9 @@ export class StreamClient {
     this.#servers = servers;
   }
 
-  /** Sends a write to any node, once; undefined if nobody knows what has become of it. */
-  write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome | undefined> {
-    return this.#ask(this.anyServer(), (streams) => streams.write(address, write));
+  /** Sends a write to a node, once; undefined if nobody knows what has become of it. */
+  write(address: StreamAddress, write: StreamWrite, server = this.anyServer()) {
+    return this.#ask(server, (streams) => streams.write(address, write));
   }
 
   /** Sends it until there is an answer, or so often. */

@@ -240,12 +240,16 @@ export class StreamSimulation {
     }
   }
 
-  /** Writes a stream of the crowd, and then reads it. */
+  /**
+   * Writes a stream of the crowd, and then reads it. Only one node is asked to close it, so that a
+   * node whose writes are stuck does not go unnoticed.
+   */
   async #joinCrowd(chat: Chat, delayMs: number): Promise<void> {
     await this.#client.insist(chat.address, { kind: "ensure" });
     await this.#client.pause(delayMs);
     await this.#append(chat, "once", this.#world.nowMs + CROWD.durationMs);
-    await this.#client.insist(chat.address, appendOf([], { closes: true }));
+    const [close, server] = [appendOf([], { closes: true }), this.#client.anyServer()];
+    while ((await this.#client.write(chat.address, close, server)) === undefined);
     await this.#follow(chat, this.#cluster.servers[0] as SimServer, "committed");
   }
 
