@@ -405,7 +405,9 @@ export class GrpcNodeTransport implements NodeTransport {
     }
     for (const listener of [...this.#listeners]) listener(change);
     if (this.#isClosed || (cause !== "silent" && cause !== "refused")) return;
-    this.#gossip({ nodeId, kind: "lost", isOwn: true });
+    // A failure that another node has listed is no news, and may affect only some links.
+    const isNews = this.#peers.get(nodeId)?.isBeingVerified !== true;
+    if (isNews) this.#gossip({ nodeId, kind: "lost", isOwn: true });
     // This node may have monitored a whole machine through the lost node. The next tick chooses
     // again which peers to monitor, so run it soon.
     this.#hurryTick();

@@ -72,6 +72,7 @@ export class Peer {
   #state: Exclude<PeerState, "unused"> = "connecting";
   /** True if the peer is assumed to be alive until a connection attempt shows otherwise. */
   #isAssumed = false;
+  #isBeingVerified = false;
   #isLinked = true;
   #isWatched = true;
   /**
@@ -362,7 +363,14 @@ export class Peer {
 
   /** Connects to an unused peer. It still counts as alive, unless the attempt shows otherwise. */
   verify(): void {
-    if (this.#isUnused) this.start();
+    if (!this.#isUnused) return;
+    this.#isBeingVerified = true;
+    this.start();
+  }
+
+  /** True from `verify` until the listeners have learned whether the peer is up or down. */
+  get isBeingVerified(): boolean {
+    return this.#isBeingVerified;
   }
 
   /** Closes all streams, and fails the pending calls. */
@@ -479,6 +487,7 @@ export class Peer {
     this.#isAssumed = false;
     const { nodeId, generation } = this;
     this.#environment.peerChanged({ nodeId, isAlive: state === "up", cause, generation });
+    this.#isBeingVerified = false;
   }
 
   #closeInbound(): void {

@@ -145,41 +145,6 @@ test("a node that ends is down also for those that were never connected with it"
   expect(second.transport.isAlive(3)).toBe(true);
 });
 
-test("a node that comes later learns which nodes have gone down before", async () => {
-  const [first, second, third, fourth] = await start("aabb");
-  nodes.pop();
-  await fourth.stop();
-  await first.nextChange(4, false);
-
-  const options = { settings: SETTINGS, machine: "a", closeNodes: () => new Set<number>() };
-  const late = await TestNode.start({ nodeId: 5 }, options);
-  nodes.push(late);
-  for (const [i, { nodeId, address }] of [first, second, third, fourth].entries()) {
-    late.transport.setPeer(nodeId, { address, generation: 1, machine: "aabb"[i] });
-  }
-
-  await late.nextChange(4, false);
-  expect(statesOf(late)).toEqual(["up", "unused", "unused", "down"]);
-});
-
-test("a node that is down for one peer alone stays alive for the others", async () => {
-  const [first, second, , fourth] = await start("aabb");
-  await Promise.all([second.nextChange(1, true), first.nextChange(3, true)]);
-  const options = { settings: SETTINGS, machine: "a", closeNodes: () => new Set([4]) };
-  const misled = await TestNode.start({ nodeId: 5 }, options);
-  nodes.push(misled);
-  const gone = await TestNode.start({ nodeId: 4 });
-  await gone.stop();
-  misled.transport.setPeer(4, { address: gone.address, generation: 1, machine: "b" });
-  await misled.nextChange(4, false);
-
-  misled.transport.setPeer(1, { address: first.address, generation: 1, machine: "a" });
-
-  await Promise.all([first.nextChange(4, true), fourth.nextChange(1, true)]);
-  const changes = [first, second].flatMap((node) => node.changes.items);
-  expect(changes.filter(({ nodeId, isAlive }) => nodeId === 4 && !isAlive)).toEqual([]);
-});
-
 test("links that rest pass on that a node is down", async () => {
   const [first, second, , fourth] = await start("aaaa", [], { restPingMs: 5_000 });
   await Promise.all([first.nextChange(4, true), second.nextChange(1, true)]);
@@ -191,4 +156,62 @@ test("links that rest pass on that a node is down", async () => {
 
   await second.nextChange(4, false);
   expect(second.transport.isAlive(3)).toBe(true);
+});
+
+/** Adds a node to the first machine of "aabb", and tells it the addresses of other nodes. */
+async function join(nodeId: number, addresses: Record<number, string>, close: number[] = []) {
+  const options = { settings: SETTINGS, machine: "a", closeNodes: () => new Set(close) };
+  const node = await TestNode.start({ nodeId }, options);
+  nodes.push(node);
+  for (const [id, address] of Object.entries(addresses)) {
+    node.transport.setPeer(+id, { address, generation: 1, machine: "aabb"[+id - 1] ?? "a" });
+  }
+  return node;
+}
+
+async function findClosedAddress(): Promise<string> {
+  const node = await TestNode.start();
+  await node.stop();
+  return node.address;
+}
+
+function wasEverDown(nodeId: number, { changes }: TestNode): boolean {
+  return changes.items.some((change) => change.nodeId === nodeId && !change.isAlive);
+}
+
+test("a node that comes later learns which nodes have gone down before", async () => {
+  const all = [...(await start("aabb"))] as const;
+  await nodes.pop()?.stop();
+  await all[0].nextChange(4, false);
+
+  const late = await join(5, Object.fromEntries(all.map((node) => [node.nodeId, node.address])));
+
+  await late.nextChange(4, false);
+  expect(statesOf(late)).toEqual(["up", "unused", "unused", "down"]);
+});
+
+test("a node that is down for one peer alone stays alive for the others", async () => {
+  const [first, second] = await start("aabb");
+  await Promise.all([second.nextChange(1, true), first.nextChange(3, true)]);
+  const misled = await join(5, { 4: await findClosedAddress() }, [4]);
+  await misled.nextChange(4, false);
+
+  misled.transport.setPeer(1, { address: first.address, generation: 1, machine: "a" });
+
+  await first.nextChange(4, true);
+  expect([wasEverDown(4, first), wasEverDown(4, second)]).toEqual([false, false]);
+});
+
+test("a node that confirms a peer's list does not report that as news", async () => {
+  const [first, , third] = await start("aabb");
+  await first.nextChange(3, true);
+  const closed = await findClosedAddress();
+  const misled = await join(5, { 4: closed }, [4]);
+  const late = await join(6, { 1: first.address, 3: third.address, 4: closed }, [5]);
+  await Promise.all([misled.nextChange(4, false), late.nextChange(1, true)]);
+
+  late.transport.setPeer(5, { address: misled.address, generation: 1, machine: "a" });
+
+  await Promise.all([late.nextChange(4, false), first.nextChange(4, true)]);
+  expect(wasEverDown(4, first)).toBe(false);
 });
