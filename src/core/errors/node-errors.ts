@@ -56,8 +56,8 @@ export const NODE_ERRORS = defineErrors({
   },
   NODE_STARTING: {
     status: 503,
-    meaning: "The node is starting, and waits for what the message names",
-    advice: "Try again; if it lasts, start the nodes that are named, or provision the cluster",
+    meaning: "The node is starting, and may be waiting for other nodes",
+    advice: "Try again; if it lasts, the message names the nodes to start, or what else is missing",
   },
 });
 
