@@ -194,6 +194,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
     registerBusyHandlers(options.peers.calls, invoker);
     registerVerifyService({
       calls: options.peers.calls,
+      digester: this.#digester,
       ledPartitions: () =>
         [...this.#processors].filter(([, each]) => each.isLeader).map(([id]) => id),
       check: (partitionId) => this.checkDigest(partitionId),

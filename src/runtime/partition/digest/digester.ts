@@ -54,6 +54,12 @@ export class Digester {
     return computed;
   }
 
+  /** Takes no long pauses for one period, since an operator is waiting for the digests. */
+  hurry(): void {
+    const endMs = this.#options.clock.monotonicMs() + BUSY.periodMs;
+    this.#period = { endMs, longPauses: BUSY.countMax };
+  }
+
   /** Aborts the running computation, and resolves when the engine is no longer being read. */
   async close(): Promise<void> {
     this.#closing.abort();

@@ -8,7 +8,7 @@ const ROWS = 2_560;
 const logger = { warn: (text: string) => expect.fail(text) } as unknown as Logger;
 
 /** Computes some digests one after the other, and sums up the pauses that they take. */
-async function digestUnder(busyShare: number, count = 1) {
+async function digestUnder(busyShare: number, count = 1, isHurried = false) {
   const [engine, batch] = [new MemoryEngine(), new WriteBatch()];
   for (let row = 0; row < ROWS; row++) {
     batch.put(sequenceKey(tablePrefix(1, TABLES.outbox), row), Uint8Array.of(row));
@@ -28,6 +28,7 @@ async function digestUnder(busyShare: number, count = 1) {
     logger,
     busyShare: () => busyShare,
   });
+  if (isHurried) digester.hurry();
   const digests = new Set<string | undefined>();
   for (let i = 0; i < count; i++) digests.add(await digester.compute(1));
   return { pausedMs, digests: [...digests] };
@@ -45,4 +46,8 @@ test("a node that stays busy delays its digests by two minutes in fifteen at mos
 
   expect(busy.pausedMs - idle.pausedMs).toBeGreaterThan(100_000);
   expect(busy.pausedMs - idle.pausedMs).toBeLessThanOrEqual(120_000);
+});
+
+test("a digest that an operator waits for keeps its pace on a busy node", async () => {
+  expect(await digestUnder(1, 3, true)).toEqual(await digestUnder(0, 3));
 });
