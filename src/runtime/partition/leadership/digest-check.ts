@@ -38,6 +38,8 @@ export class DigestCheck {
   #checkedIndex = -1;
   #skips = 0;
   #isClosed = false;
+  /** Each of these ends a running comparison without a verdict. */
+  readonly #giveUps = new Set<() => void>();
 
   constructor(options: DigestCheckOptions) {
     this.#options = options;
@@ -59,10 +61,21 @@ export class DigestCheck {
   close(): void {
     this.#isClosed = true;
     this.#next?.cancel();
+    for (const giveUp of this.#giveUps) giveUp();
   }
 
-  /** Compares now. Returns undefined if this leader cannot, or there is no other replica. */
-  async run(): Promise<DigestVerdict | undefined> {
+  /**
+   * Compares now. Returns undefined if this leader cannot, if there is no other replica, or as soon
+   * as the leadership ends, since its record may then never be applied.
+   */
+  run(): Promise<DigestVerdict | undefined> {
+    const { promise, resolve } = Promise.withResolvers<undefined>();
+    const giveUp = () => resolve(undefined);
+    this.#giveUps.add(giveUp);
+    return Promise.race([this.#compare(), promise]).finally(() => this.#giveUps.delete(giveUp));
+  }
+
+  async #compare(): Promise<DigestVerdict | undefined> {
     const { nodes, propose, appliedIndex, digestOf, onVerdict } = this.#options;
     const others = nodes();
     if (this.#isClosed || others.length < 2) return undefined;
