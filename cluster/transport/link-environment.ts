@@ -30,7 +30,7 @@ export interface SharedLinkDependencies
   spread(report: PeerFailureReport): void;
   /** Returns the ids of the peers that are down. */
   downNodes(): readonly number[];
-  /** Finds out whether a node is alive, which is down for a peer. */
+  /** Checks whether a node that a peer has listed as down is alive. */
   verify(nodeId: number): void;
   /** Called when another node refuses a connection from this node. */
   refused(error: ClusterError, address: string): void;

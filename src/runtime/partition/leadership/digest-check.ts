@@ -1,6 +1,6 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { compareDigests, type DigestVerdict } from "../digest/compare-digests.ts";
+import { compareDigests, type DigestVerdict, type DigestVotes } from "../digest/compare-digests.ts";
 
 export interface DigestCheckOptions {
   readonly scheduler: Scheduler;
@@ -68,15 +68,21 @@ export class DigestCheck {
    * Compares now. Returns undefined if this leader cannot, if there is no other replica, or as soon
    * as the leadership ends, since its record may then never be applied.
    */
-  run(): Promise<DigestVerdict | undefined> {
-    const { promise, resolve } = Promise.withResolvers<undefined>();
+  async run(): Promise<DigestVerdict | undefined> {
+    const { promise: givenUp, resolve } = Promise.withResolvers<undefined>();
     const giveUp = () => resolve(undefined);
     this.#giveUps.add(giveUp);
-    return Promise.race([this.#compare(), promise]).finally(() => this.#giveUps.delete(giveUp));
+    const collecting = Promise.race([this.#collectDigests(), givenUp]);
+    const votes = await collecting.finally(() => this.#giveUps.delete(giveUp));
+    if (votes === undefined || this.#isClosed) return undefined;
+    this.#checkedIndex = votes.index;
+    const verdict = compareDigests(votes);
+    this.#options.onVerdict(verdict, votes.index);
+    return verdict;
   }
 
-  async #compare(): Promise<DigestVerdict | undefined> {
-    const { nodes, propose, appliedIndex, digestOf, onVerdict } = this.#options;
+  async #collectDigests(): Promise<(DigestVotes & { readonly index: number }) | undefined> {
+    const { nodes, propose, appliedIndex, digestOf } = this.#options;
     const others = nodes();
     if (this.#isClosed || others.length < 2) return undefined;
     const { promise, resolve } = Promise.withResolvers<number>();
@@ -85,11 +91,7 @@ export class DigestCheck {
     const digests = await Promise.all(
       others.map(async (node) => [node, await digestOf(node, index)] as const),
     );
-    if (this.#isClosed) return undefined;
-    this.#checkedIndex = index;
-    const verdict = compareDigests({ digests: new Map(digests) });
-    onVerdict(verdict, index);
-    return verdict;
+    return { index, digests: new Map(digests) };
   }
 
   #schedule(delayMs: number): void {
