@@ -1,3 +1,4 @@
+import { unlessAborted } from "#async/unless-aborted";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { compareDigests, type DigestVerdict, type DigestVotes } from "../digest/compare-digests.ts";
@@ -37,9 +38,7 @@ export class DigestCheck {
   /** Applied index just after the last comparison. */
   #checkedIndex = -1;
   #skips = 0;
-  #isClosed = false;
-  /** Each of these ends a running comparison without a verdict. */
-  readonly #giveUps = new Set<() => void>();
+  readonly #closing = new AbortController();
 
   constructor(options: DigestCheckOptions) {
     this.#options = options;
@@ -59,9 +58,12 @@ export class DigestCheck {
   }
 
   close(): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#next?.cancel();
-    for (const giveUp of this.#giveUps) giveUp();
+  }
+
+  get #isClosed(): boolean {
+    return this.#closing.signal.aborted;
   }
 
   /**
@@ -69,11 +71,10 @@ export class DigestCheck {
    * as the leadership ends, since its record may then never be applied.
    */
   async run(): Promise<DigestVerdict | undefined> {
-    const { promise: givenUp, resolve } = Promise.withResolvers<undefined>();
-    const giveUp = () => resolve(undefined);
-    this.#giveUps.add(giveUp);
-    const collecting = Promise.race([this.#collectDigests(), givenUp]);
-    const votes = await collecting.finally(() => this.#giveUps.delete(giveUp));
+    const collecting = unlessAborted(this.#collectDigests(), this.#closing.signal);
+    const votes = await collecting.catch((error: unknown) => {
+      if (!this.#isClosed) throw error;
+    });
     if (votes === undefined || this.#isClosed) return undefined;
     this.#checkedIndex = votes.index;
     const verdict = compareDigests(votes);
