@@ -27,6 +27,8 @@ describe.each(fixtureNames())("the data directory of %s", (name) => {
     const serving = await serveUpgradeServices({ isFixed: true });
     deployment = serving.server;
     server = await ServerProcess.start(directory);
+    // These calls back off, until the registration of the new address wakes them.
+    for (const id of facts.retrying ?? []) await server.whenStatus(id, "backing-off");
     await server.manage("PATCH", `deployments/${facts.deploymentId}`, { uri: serving.url });
   });
 
@@ -77,6 +79,19 @@ describe.each(fixtureNames())("the data directory of %s", (name) => {
     const { deadlocked } = facts.stuck;
     test("ends a deadlock of a permit and a scope", async () => {
       expect(await Promise.all(deadlocked.map(attach))).toEqual(["held", "ran"]);
+    });
+  }
+
+  if (facts.retrying !== undefined) {
+    const { retrying } = facts;
+    test("retries the calls that waited for that, without running recorded steps again", async () => {
+      expect(await Promise.all(retrying.map(attach))).toEqual(Array(2).fill("before and paid"));
+    });
+
+    test("adds to the listed state keys of an object that can expire", async () => {
+      const keys = await server.call("Profile/ada/write", { born: "1815" });
+
+      expect(keys).toEqual(["born", "city", "name"]);
     });
   }
 

@@ -22,7 +22,7 @@ async function restore({ objects, wallMs }: RecordedBackups, restoreBackup: stri
   return BackedUpBank.start({ seed: 2, machines: 1, store, restore, backup: {} });
 }
 
-describe.each(["v4", "v5"])("a folder of %s", (name) => {
+describe.each(["v4", "v5", "v6"])("a folder of %s", (name) => {
   test.each([
     ["its backup", "four", 4],
     ["its archive", undefined, 10],
@@ -39,8 +39,8 @@ describe.each(["v4", "v5"])("a folder of %s", (name) => {
   });
 });
 
-test("a link and a token for a stream that the build of v5 has signed still work", async () => {
-  const recorded = readBackups("v5");
+test.each(["v5", "v6"])("a link and a stream's token that %s signed still work", async (name) => {
+  const recorded = readBackups(name);
   const bank = await restore(recorded, undefined);
   await bank.finish();
 

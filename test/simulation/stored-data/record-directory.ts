@@ -22,6 +22,8 @@ export interface DirectoryFacts {
   readonly paused: string;
   /** Starts once the directory is opened. */
   readonly delayed: string;
+  /** From `v6` on, these calls wait an hour for a retry, by their policy and by their step's. */
+  readonly retrying?: readonly string[];
   /** Only `v5` has these, since later builds leave no call stuck. */
   readonly stuck?: StuckCalls;
 }
@@ -65,9 +67,12 @@ async function live(server: ServerProcess, url: string): Promise<DirectoryFacts>
   const chain = await send("Chain/run/send", WAIT_MS);
   for (const id of [signup, holder, chain]) await server.whenStatus(id, "suspended");
   await server.whenStatus(paused, "paused");
+  const retrying = [await send("Retried/byPolicy/send"), await send("Retried/byStep/send")];
+  for (const id of retrying) await server.whenStatus(id, "backing-off");
+  await server.call("Profile/ada/write", { name: "Ada", city: "London" });
   const awakeable = (await server.call("Counter/held/awakeable")) as string;
   const queued = await send("Counter/held/add/send", 10);
   const delayed = await send(`Counter/later/add/send?delay=${WAIT_MS}ms`, 7);
   const { id: deploymentId } = registered;
-  return { deploymentId, chain, signup, holder, awakeable, queued, paused, delayed };
+  return { deploymentId, chain, signup, holder, awakeable, queued, paused, delayed, retrying };
 }

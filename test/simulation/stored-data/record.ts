@@ -15,6 +15,7 @@ import packageDescription from "../../../package.json" with { type: "json" };
 import { findMissing } from "./coverage.ts";
 import type { StoredRow, StoredRows } from "./fixture.ts";
 import { packFixture } from "./fixture.ts";
+import { recordLibraries } from "./libraries/record-libraries.ts";
 import { recordBackups } from "./record-backups.ts";
 import { recordDirectory } from "./record-directory.ts";
 import { liveStory } from "./story.ts";
@@ -23,7 +24,8 @@ const USAGE = `Usage: make replay-record VERSION=<number>
 
 Writes test/simulation/stored-data/fixtures/v<number>: the log and the rows that this build
 makes of a fixed story, the data directory of a node that was killed while things were under
-way, and a folder of backups with a signed link and a token for a stream.
+way, a folder of backups with a signed link and a token for a stream, and a directory with
+running calls of both libraries.
 `;
 /** Share of the log after which the store is recorded on the way. */
 const HALFWAY = 0.6;
@@ -61,11 +63,15 @@ async function record(name: string): Promise<void> {
   });
   const { packed, facts } = await recordDirectory();
   const backups = await recordBackups();
+  const libraries = await recordLibraries();
   mkdirSync(folder, { recursive: true });
   for (const [file, bytes] of Object.entries(files)) writeFileSync(join(folder, file), bytes);
   writeFileSync(join(folder, "directory.json.gz"), packed);
   writeFileSync(join(folder, "backups.json.gz"), backups);
   writeFileSync(join(folder, "directory-facts.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
+  writeFileSync(join(folder, "libraries.json.gz"), libraries.packed);
+  const libraryFacts = `${JSON.stringify(libraries.facts, undefined, 2)}\n`;
+  writeFileSync(join(folder, "library-facts.json"), libraryFacts);
   const sizes = `${lived.records.length} records, directory of ${packed.length} bytes packed`;
   process.stdout.write(`${folder}: ${sizes}\n`);
 }

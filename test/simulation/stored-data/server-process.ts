@@ -11,6 +11,8 @@ export interface StartOptions {
   readonly clockMs?: number;
   /** The folder of another build than that of `make build`. */
   readonly build?: string;
+  /** Handlers keep their streams open, as by default. Otherwise each wait suspends them. */
+  readonly keepsStreams?: boolean;
 }
 
 /** A running server; `kill` it. */
@@ -23,14 +25,13 @@ export class ServerProcess {
 
   /** Resolves when it is ready; rejects with what it said if it ends before. */
   static async start(directory: string, options: StartOptions = {}): Promise<ServerProcess> {
-    const { clockMs, ...others } = options;
+    const { clockMs, keepsStreams = false, ...others } = options;
     const node = await NodeProcess.start({
       name: "upgraded",
       settings: {
         BASE_DIR: directory,
         CLUSTER_NAME: "localcluster",
-        // Handlers that wait are suspended at once.
-        WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s",
+        ...(keepsStreams ? {} : { WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s" }),
         ...(clockMs === undefined ? {} : { NODE_OPTIONS: importOfClock(clockMs - Date.now()) }),
       },
       ...others,

@@ -91,12 +91,54 @@ function fragile(isFixed: boolean) {
   });
 }
 
+/** Its steps fail while it is recorded, and then wait an hour for their retry. */
+function retried(isFixed: boolean) {
+  const HOUR = { hours: 1 };
+  const pay = async (context: restate.Context, options: restate.RunOptions<string>) => {
+    const before = await context.run("before", () => (isFixed ? "again" : "before"));
+    const charge = () => (isFixed ? "paid" : Promise.reject(new Error("the bank is away")));
+    return `${before} and ${await context.run("charge", charge, options)}`;
+  };
+  const retryPolicy = { initialInterval: HOUR, maxInterval: HOUR, maxAttempts: 2 };
+  const ofStep = { initialRetryInterval: HOUR, maxRetryInterval: HOUR, maxRetryAttempts: 2 };
+  return restate.service({
+    name: "Retried",
+    handlers: {
+      byPolicy: restate.handlers.handler({ retryPolicy }, (context: restate.Context) =>
+        pay(context, {}),
+      ),
+      byStep: (context: restate.Context) => pay(context, ofStep),
+    },
+    options: { journalRetention: FOR_EVER },
+  });
+}
+
+/** Its state can expire, so the row of each object lists its state keys. */
+const profile = restate.object({
+  name: "Profile",
+  metadata: { "stet.expires-after": "3650d" },
+  handlers: {
+    write: async (context: restate.ObjectContext, fields: Record<string, string>) => {
+      for (const [name, value] of Object.entries(fields)) context.set(name, value);
+      return await context.stateKeys();
+    },
+  },
+});
+
 /** Serves the deployment on a port of the system's choice. */
 export async function serveUpgradeServices({ isFixed }: { readonly isFixed: boolean }): Promise<{
   readonly url: string;
   readonly server: Http2Server;
 }> {
-  const services = [kept, counter, signup, chain, fragile(isFixed), limited];
+  const services: restate.EndpointOptions["services"] = [
+    kept,
+    counter,
+    signup,
+    chain,
+    fragile(isFixed),
+    limited,
+  ];
+  services.push(retried(isFixed), profile);
   const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   server.listen(0, "127.0.0.1");
   await once(server, "listening");
