@@ -47,20 +47,31 @@ export class ProposalBacklog {
     this.#queue(sender, proposal);
   }
 
-  /** Proposes as many queued proposals as the log accepts. */
+  /**
+   * Proposes as many queued proposals as the log accepts, small ones first. The log calls back only
+   * after a refusal, so this goes on until each rotation is empty or has been refused.
+   */
   retry(): void {
-    for (const turns of [this.#small, this.#large]) {
-      for (const sender of turns) {
-        const queue = this.#queues.get(sender) ?? [];
-        if (queue[0]?.propose() === false) break;
-        turns.delete(sender);
-        queue.shift();
-        this.#count--;
-        const [next] = queue;
-        if (next === undefined) this.#queues.delete(sender);
-        else this.#queue(sender, next);
-      }
+    let [takesSmall, takesLarge] = [true, true];
+    while (true) {
+      if (takesSmall && this.#small.size > 0) takesSmall = this.#proposeNext(this.#small);
+      else if (takesLarge && this.#large.size > 0) takesLarge = this.#proposeNext(this.#large);
+      else return;
     }
+  }
+
+  /** Proposes for the first sender of a rotation. Returns false if the log refuses. */
+  #proposeNext(turns: Set<string>): boolean {
+    const sender = turns.values().next().value as string;
+    const queue = this.#queues.get(sender) ?? [];
+    if (queue[0]?.propose() === false) return false;
+    turns.delete(sender);
+    queue.shift();
+    this.#count--;
+    const [next] = queue;
+    if (next === undefined) this.#queues.delete(sender);
+    else this.#queue(sender, next);
+    return true;
   }
 
   /** Drops all proposals. Called when leadership ends. */

@@ -52,7 +52,6 @@ describe("proposals that wait for room", () => {
     expect([queue.holds("a"), queue.holds("b")]).toEqual([true, false]);
     room.large = 1;
     queue.retry();
-    queue.retry();
 
     expect(proposed).toEqual(["b1", "a1", "a2"]);
   });
