@@ -56,6 +56,18 @@ export class ReceiveWindow {
     this.#heldBytes += bytes;
   }
 
+  /**
+   * Returns the window with which all streams together cannot reach the bound for unread bytes, or
+   * undefined while few bytes are unread. At that bound, a stream that is read would get nothing
+   * either, and the others may be waiting for it.
+   */
+  safeStreamWindowBytes(streamCount: number): number | undefined {
+    const firstWindowBytes = this.#lentBytesMax / LENT_WINDOWS_MAX;
+    if (this.#heldBytes <= firstWindowBytes) return undefined;
+    // One window is unread, and another may be on its way. The streams share the rest.
+    return Math.ceil((this.#lentBytesMax - 2 * firstWindowBytes) / streamCount);
+  }
+
   /** The increment to announce now, or 0 if it can wait. */
   takeCredit(path: { readonly heardAtMs: number; readonly roundTripMs: number }): number {
     const dueBytes = this.#uncreditedBytes - Math.max(0, this.#heldBytes - this.#lentBytesMax);

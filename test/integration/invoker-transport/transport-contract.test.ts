@@ -191,6 +191,37 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     expect(stream.bufferedBytes).toBe(0);
   });
 
+  // The invoker pauses large messages until those that it reads have freed their memory.
+  test("a response arrives beside many paused ones, from a peer that sends in turns", async () => {
+    const piece = patternBytes(16 * 1024);
+    const pieceCounts = [400, ...Array<number>(20).fill(140)];
+    const responses: Writable[] = [];
+    const send = async (response: Writable, count = 0) => {
+      for (let i = 0; i < count; i++) await new Promise((sent) => response.write(piece, sent));
+      response.end();
+    };
+    handler = ({ respond, response }) => {
+      respond(200, {});
+      responses.push(response);
+    };
+    const posts = [];
+    for (const index of pieceCounts.keys()) {
+      const { recorder, stream } = post();
+      stream.end();
+      if (index > 0) stream.pauseReading();
+      posts.push({ recorder, stream });
+      await until(() => responses.length > index);
+    }
+
+    for (const [index, response] of responses.entries()) void send(response, pieceCounts[index]);
+
+    for (const { recorder, stream } of posts) {
+      stream.resumeReading();
+      await recorder.over();
+    }
+    expect(posts.map(({ recorder }) => recorder.bodyBytes / piece.length)).toEqual(pieceCounts);
+  });
+
   test("a paused stream holds back, then delivers everything in order", async () => {
     const body = patternBytes(6 * 1024 * 1024);
     handler = ({ respond, response }) => {

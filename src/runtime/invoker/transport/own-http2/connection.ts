@@ -104,6 +104,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   #peerWindowBytes = DEFAULT_WINDOW_BYTES;
   #goawayLastStreamId = UINT31_MAX;
   readonly #receiveWindow: ReceiveWindow;
+  /** The initial window of streams, as the peer was last told it. */
+  #streamWindowBytes: number;
   readonly #waiting = new WaitingSenders();
   /** Number of streams that are currently receiving a large response. */
   #bulkCount = 0;
@@ -128,6 +130,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     this.#owner = options.owner;
     this.#options = options.transport;
     this.#nowMs = options.nowMs;
+    this.#streamWindowBytes = options.transport.streamWindowBytes;
     this.#receiveWindow = new ReceiveWindow(
       options.transport.connectionWindowBytes,
       options.transport.windowBytesMax,
@@ -343,8 +346,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   }
 
   onSettingsAck(): void {
-    // Use the SETTINGS acknowledgement only to measure the round trip. Our settings just raise
-    // windows or request smaller header limits, so they need not wait for it to take effect.
+    // Use the SETTINGS acknowledgement only to measure the round trip. Data that was sent under
+    // earlier settings stays acceptable, so nothing waits for it.
     this.path.noteAnswer(this.#connectedAtMs);
   }
 
@@ -367,10 +370,23 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     if (stream === undefined) this.#receiver.guard.spend();
     else {
       const heldBytes = stream.receiveData(data);
-      if (heldBytes > 0) this.#receiveWindow.hold(heldBytes);
+      if (heldBytes > 0) this.#hold(heldBytes);
       this.#noteBulk(stream, stream.isReceivingBulk(data));
     }
     this.#returnCredit();
+  }
+
+  /** Counts unread bytes. If they pile up, streams get small windows, and new ones go elsewhere. */
+  #hold(bytes: number): void {
+    this.#receiveWindow.hold(bytes);
+    const safeBytes = this.#receiveWindow.safeStreamWindowBytes(this.#streams.size);
+    if (safeBytes === undefined || safeBytes >= this.#streamWindowBytes) return;
+    const settings = encodeSettings([[SETTING.INITIAL_WINDOW_SIZE, safeBytes]]);
+    this.#sendControl(FRAME.SETTINGS, 0, settings);
+    for (const each of this.#streams.values())
+      each.shrinkWindow(this.#streamWindowBytes - safeBytes);
+    this.#streamWindowBytes = safeBytes;
+    this.#drain();
   }
 
   #noteBulk(stream: Http2Stream, isBulk: boolean): void {

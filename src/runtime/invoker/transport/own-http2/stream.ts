@@ -263,6 +263,12 @@ export class Http2Stream implements RequestStream {
     this.#scheduleDrain();
   }
 
+  /** Follows a smaller initial window of the connection's settings (section 6.9.2). */
+  shrinkWindow(bytes: number): void {
+    this.#windowBytes -= bytes;
+    if (!this.#remoteEnded) this.#credit(0);
+  }
+
   /** Handles a received header block: an interim head, the head or trailers. */
   receiveHead(head: ResponseHead, endStream: boolean): void {
     if (this.#remoteEnded) {
