@@ -20,6 +20,11 @@ export class CapacityWaiters {
     this.#defer = defer;
   }
 
+  /** True while the notification of the waiters is scheduled. */
+  get isOffering(): boolean {
+    return this.#isOffering;
+  }
+
   add(waiter: CapacityWaiter): void {
     this.#waiting.add(waiter);
   }

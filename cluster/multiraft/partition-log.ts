@@ -43,6 +43,11 @@ export interface PartitionLog {
    */
   hasCapacity(bytes: number): boolean;
   /**
+   * True if a refused proposal still does not fit, or `StateMachine.onCapacity` is about to be
+   * called. Otherwise a leader has no reason to hold proposals back.
+   */
+  readonly awaitsCapacity: boolean;
+  /**
    * Resolves with a linearizable read point once this replica has applied up to it.
    *
    * @throws ClusterError `NOT_LEADER` when leadership is unknown or lost meanwhile

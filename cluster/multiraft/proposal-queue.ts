@@ -99,6 +99,13 @@ export class ProposalQueue implements CapacityWaiter {
     return bytes === undefined || !this.#host.isAccepting || this.#fits(bytes);
   }
 
+  /** True if a refused proposal cannot be accepted yet, or `onCapacity` is about to be called. */
+  get awaitsCapacity(): boolean {
+    const { isAccepting, capacityWaiters } = this.#host;
+    if (this.#refusedBytes === undefined) return false;
+    return !isAccepting || capacityWaiters.isOffering || !this.#fits(this.#refusedBytes);
+  }
+
   useCapacity(): void {
     this.#refusedBytes = undefined;
     this.#onCapacity();
@@ -174,9 +181,14 @@ export class ProposalQueue implements CapacityWaiter {
     return whole;
   }
 
+  /** A proposal that is split counts as large, since its parts do when they are applied. */
+  #isLarge(bytes: number): boolean {
+    return bytes > SMALL_PROPOSAL_BYTES_MAX || bytes > this.#host.limits.messageBytesMax;
+  }
+
   #fits(bytes: number): boolean {
     const { limits, pendingBytes, pendingLargeBytes } = this.#host;
-    if (bytes > SMALL_PROPOSAL_BYTES_MAX) {
+    if (this.#isLarge(bytes)) {
       const { pendingLargeBytesMax, nodePendingLargeBytesMax } = limits;
       return (
         this.#largeBytes < pendingLargeBytesMax && pendingLargeBytes < nodePendingLargeBytesMax
@@ -195,7 +207,7 @@ export class ProposalQueue implements CapacityWaiter {
   #hold(bytes: number): void {
     const host = this.#host;
     host.pendingBytes += bytes;
-    if (bytes <= SMALL_PROPOSAL_BYTES_MAX) {
+    if (!this.#isLarge(bytes)) {
       this.#smallBytes += bytes;
       return;
     }
@@ -247,7 +259,7 @@ export class ProposalQueue implements CapacityWaiter {
     let largeBytes = 0;
     for (const { type, data } of entries) {
       const isPart = type === "part" || type === "last-part";
-      if (isPart || data.length > SMALL_PROPOSAL_BYTES_MAX) largeBytes += data.length;
+      if (isPart || this.#isLarge(data.length)) largeBytes += data.length;
       else smallBytes += data.length;
     }
     host.appliedRecords += entries.length;

@@ -196,6 +196,10 @@ export class Replica implements PartitionLog {
     return !this.isLeader || this.#proposals.hasCapacity(bytes);
   }
 
+  get awaitsCapacity(): boolean {
+    return this.#proposals.awaitsCapacity;
+  }
+
   /**
    * Proposes a membership change. Check the membership for the outcome: a change that is not
    * possible now, for instance during another change, is accepted but has no effect.
@@ -281,8 +285,7 @@ export class Replica implements PartitionLog {
 
   /** Starts an election. It has no effect if a majority is still in contact with a leader. */
   campaign(): void {
-    this.#guard(() => this.#node?.campaign());
-    this.#host.schedule(this);
+    this.#guardAndSchedule(() => this.#node?.campaign());
   }
 
   /** Wakes the group when a member's node comes up, and campaigns soon if it has no leader. */
@@ -333,21 +336,17 @@ export class Replica implements PartitionLog {
   /** Notifies the core that all appends up to batch `sequence` are durable. */
   finishAppends(sequence: number): void {
     this.#appends.release(sequence);
-    this.#guard(() => {
+    this.#guardAndSchedule(() => {
       for (const { responses, snapshot } of this.#appends.take(sequence)) {
         if (snapshot === undefined) this.#deliver(responses);
         else this.#install(responses, snapshot);
       }
-      this.#host.schedule(this);
     });
   }
 
   /** Reports to the core whether the snapshot that it requested with `message` was sent. */
   reportSnapshot(message: Message, isSent: boolean): void {
-    this.#guard(() => {
-      this.snapshots?.report(message, isSent);
-      this.#host.schedule(this);
-    });
+    this.#guardAndSchedule(() => this.snapshots?.report(message, isSent));
   }
 
   /** @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk */
@@ -408,11 +407,7 @@ export class Replica implements PartitionLog {
       findWhole: (index) => this.#proposals.takeWhole(index),
       finishApply: (message) => this.#finishApply(message),
       onPause: () => this.#announce(),
-      resume: (run) =>
-        this.#guard(() => {
-          run();
-          this.#host.schedule(this);
-        }),
+      resume: (run) => this.#guardAndSchedule(run),
       defer: (run) => this.#host.defer(run),
       fail: (error) => this.#fail(error),
       nowMs: () => this.#host.nowMs(),
@@ -582,6 +577,11 @@ export class Replica implements PartitionLog {
     } catch (error) {
       this.#fail(error);
     }
+  }
+
+  #guardAndSchedule(run: () => void): void {
+    this.#guard(run);
+    if (!this.#isStopped) this.#host.schedule(this);
   }
 
   #fail(error: unknown): void {

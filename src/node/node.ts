@@ -43,6 +43,7 @@ import { openTracing } from "./features/tracing.ts";
 import { watchNodeConditions } from "./health/conditions.ts";
 import { serveMetricsToNeighbours } from "./health/neighbours.ts";
 import { NodeStatus } from "./health/status.ts";
+import { QueueWatchdog } from "./health/watchdog.ts";
 import { joinCluster } from "./join-cluster.ts";
 import { observeDeployments } from "./metrics/deployment-metrics.ts";
 import { instrumentMetadataStore } from "./metrics/metrics.ts";
@@ -231,7 +232,7 @@ class StetNode {
     const cluster = await this.#joinCluster(advertisedAddress);
     const parts = await this.#partsIn(cluster);
     const { host, registry } = parts;
-    registry.onChange((view) => this.#deployments.retain(view));
+    registry.onChange((view) => this.#deployments.follow(view));
     const document = () => registry.view().document;
     this.#status.beforeScrape = observeDeployments(
       parts.metrics,
@@ -285,7 +286,7 @@ class StetNode {
   }
 
   async #joinCluster(advertisedAddress: string): Promise<Cluster> {
-    const { configuration, world, conditions } = this.#options;
+    const { configuration, world, conditions, metrics } = this.#options;
     const { backups, restore } = this.#stores;
     const cluster = await joinCluster(this.#options, {
       ...this.#partitions.machines,
@@ -311,10 +312,13 @@ class StetNode {
       queryBytes,
       world,
     };
-    const reportFeatures = () => {
+    const queues = () => [...this.#partitions.queues(), ...this.#deployments.queues()];
+    const watchdog = new QueueWatchdog({ queues, conditions, metrics });
+    const reportOthers = () => {
+      watchdog.check();
       for (const feature of this.#features) feature.reportConditions?.();
     };
-    this.#closers.push(watchNodeConditions(conditions, { ...watched, reportFeatures }));
+    this.#closers.push(watchNodeConditions(conditions, { ...watched, reportOthers }));
     this.#closers.push(watchUnauthenticatedPorts(this.#options, cluster.membership));
     this.#closers.push(async () => {
       await this.#partitions.host?.close();

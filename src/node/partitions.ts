@@ -1,5 +1,6 @@
 import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
+import type { NamedQueue } from "#base/watched-queue";
 import {
   type Cluster,
   type ClusterOptions,
@@ -118,6 +119,13 @@ export class NodePartitions {
   /** The only services that run while the cluster is paused, or undefined if it is not paused. */
   get released(): ReadonlySet<string> | undefined {
     return this.#pause?.released;
+  }
+
+  /** Returns the queues in which calls wait for their admission, and records for a log. */
+  queues(): NamedQueue[] {
+    const host = this.#host;
+    const ofLeaders = host?.partitionIds.flatMap((id) => host.processor(id)?.leader?.queues ?? []);
+    return [["admission", this.#admission], ...(ofLeaders ?? [])];
   }
 
   /** Returns the current snapshot of the registry. */

@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, vi } from "vitest";
+import { requireNoLostWakeUp } from "#fixtures/lost-wake-ups";
 import { endIdleHosts } from "#fixtures/run-built";
 import "../module-loading.ts";
 import { cpuSeconds } from "../cpu-time.ts";
@@ -43,7 +44,8 @@ subscribe(FETCH_CONNECTED, noteConnection);
 // Node writes its cache only when a worker ends. Until then, other workers would compile it all.
 beforeAll(() => flushCompileCache());
 
-// Hooks run in reverse order, so this one follows those of the file.
+// Hooks run in reverse order, so these follow those of the file.
+afterAll(requireNoLostWakeUp);
 // biome-ignore lint/correctness/noEmptyPattern: Vitest requires a pattern here.
 afterAll(async ({}, { meta }) => {
   vi.useRealTimers().unstubAllEnvs().unstubAllGlobals().restoreAllMocks();

@@ -2,6 +2,7 @@
 import process from "node:process";
 import fc from "fast-check";
 import { afterAll } from "vitest";
+import { requireNoLostWakeUp } from "#fixtures/lost-wake-ups";
 import { removeAccessFolder } from "../simulation/nodes/access-folder.ts";
 import "../module-loading.ts";
 import { cancelNodeTimers } from "../node-timers.ts";
@@ -14,6 +15,7 @@ if (!/^(new|-?\d+)$/.test(seed)) {
 // Without a seed, fast-check draws one for each property. It prints the seed of one that fails.
 if (seed !== "new") fc.configureGlobal({ seed: Number(seed) });
 
+afterAll(requireNoLostWakeUp);
 afterAll(removeAccessFolder);
 // A timer that renews itself would end up among the fake timers of a later file.
 afterAll(cancelNodeTimers);

@@ -124,6 +124,13 @@ export const CONDITION_KINDS = {
     lastsMs: 10_000,
     alertAfter: "1m",
   },
+  LOST_WAKE_UP: {
+    component: "process",
+    severity: "notice",
+    meaning: "The watchdog has woken work in the last hour that waited for a free resource",
+    action: "The work goes on, up to two seconds late. Keep the log, and report the defect",
+    holdsMs: 3_600_000,
+  },
   DEPLOYMENT_UNREACHABLE: {
     component: "deployment",
     severity: "warning",

@@ -52,12 +52,13 @@ export class DeploymentTransports<T extends Closable = Closable> {
     }
   }
 
+  all(): T[] {
+    return [...this.#leaving, ...[...this.#kept.values()].map((kept) => kept.transport)];
+  }
+
   async close(): Promise<void> {
     this.#check?.cancel();
-    const transports = [
-      ...this.#leaving,
-      ...[...this.#kept.values()].map((kept) => kept.transport),
-    ];
+    const transports = this.all();
     this.#kept.clear();
     this.#leaving.clear();
     await Promise.all(transports.map((transport) => transport.close()));

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { PostToDeployment, SendDiscoveryRequest } from "#api/admin/index";
+import type { NamedQueue } from "#base/watched-queue";
 import type { EventService } from "#connectors/events/index";
 import { outboundOptions } from "#platform/config/outbound-options";
 import type { LocalBucketSource } from "#runtime/calls/call-identity";
@@ -129,9 +130,19 @@ export class DeploymentClients {
     options.caches.onDrop((isDestroyed) => this.invoker.forgetContents(isDestroyed));
   }
 
-  /** Drains and closes the connections to deployments that no call can need any more. */
-  retain(schema: SchemaView): void {
+  /**
+   * Follows a change of the registry. It closes the connections that no call can need any more, and
+   * starts the deliveries for which a destination has got more slots.
+   */
+  follow(schema: SchemaView): void {
     this.#transports.retain(schema);
+    for (const [, queue] of this.invoker.queues) queue.wake();
+  }
+
+  /** Returns the queues in which attempts wait for a slot, for memory and for a connection. */
+  queues(): NamedQueue[] {
+    const pools = this.#transports.all().flatMap((transport) => transport.stats().queue ?? []);
+    return [...this.invoker.queues, ...pools.map((pool) => ["connections", pool] as const)];
   }
 
   async close(): Promise<void> {

@@ -18,8 +18,8 @@ export interface WatchedNode {
   readonly invoker: Pick<NodeInvoker, "statistics">;
   /** Returns the schedules that should make calls but do not, each with its name. */
   scheduleProblems(): ScheduleProblemList;
-  /** Lets the features report their own problems. */
-  reportFeatures(): void;
+  /** Lets the watchdog and the features report their own problems. */
+  reportOthers(): void;
   readonly dataDirectory: string;
   /** Returns the memory that the SQL query process uses. */
   readonly queryBytes: () => number;
@@ -114,7 +114,7 @@ export function watchNodeConditions(conditions: Conditions, node: WatchedNode): 
     reportClusterConditions(conditions, cluster);
     reportInvokerConditions(conditions, invoker.statistics());
     reportScheduleConditions(conditions, node.scheduleProblems());
-    node.reportFeatures();
+    node.reportOthers();
     if (tickCount % TICKS_PER_LEADER_CHECK === 0) {
       void findUnreachableLeaders(cluster).then((findings) =>
         conditions.replace("LEADER_UNREACHABLE", findings),

@@ -1,4 +1,5 @@
 import { ChurningMap } from "#base/churning-map";
+import type { NamedQueue } from "#base/watched-queue";
 import type {
   AttemptEvent,
   InvocationId,
@@ -188,6 +189,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       if (active.host === host && active.holdsSlot && this.#isLimited(active))
         this.#limitPreemption.watch(active);
     }
+  }
+
+  get queues(): readonly NamedQueue[] {
+    const { memory, replays } = this.#environment;
+    return [["slots", this.#quota], ["large-messages", memory], ...replays.queues];
   }
 
   #limitsOf(active: ActiveInvocation): InvocationLimits {

@@ -1,3 +1,4 @@
+import type { NamedQueue } from "#base/watched-queue";
 import type { DeploymentId, InvocationId, IsScopeKeyDestroyed } from "#core/model/index";
 import type {
   HandoverToken,
@@ -14,6 +15,8 @@ export interface NodeInvoker extends Invoker {
     StoredQueues,
     "beginPass" | "wantsMore" | "endPass" | "hasNewQueue" | "setReader" | "wake" | "isOwnGrant"
   >;
+  /** The queues in which attempts wait for a slot or for memory. */
+  readonly queues: readonly NamedQueue[];
   /**
    * Whether the invoker has the invocation in memory, or waits for its last report to be applied.
    */

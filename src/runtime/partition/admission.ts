@@ -1,4 +1,5 @@
 import type { Clock, Scheduler } from "#base/clock";
+import type { WatchedQueue } from "#base/watched-queue";
 
 export interface AdmissionControlOptions {
   readonly clock: Clock;
@@ -129,7 +130,7 @@ class OverloadDetector {
  * are long. The remaining invocations queue behind all work that has already begun. Calls are
  * refused only when the queue is long and does not shrink.
  */
-export class AdmissionControl {
+export class AdmissionControl implements WatchedQueue {
   readonly #options: AdmissionControlOptions;
   readonly #calls = new AdmissionQueue();
   /**
@@ -158,6 +159,14 @@ export class AdmissionControl {
   /** Number of calls that wait to start. */
   get waitingCount(): number {
     return this.#calls.waiters.length;
+  }
+
+  get hasLostWakeUp(): boolean {
+    return this.#isAnyWaiting && !this.#isTurnAwaited;
+  }
+
+  wake(): void {
+    this.#awaitTurn();
   }
 
   /** Returns true if a new call must be refused, and counts the refusal. */

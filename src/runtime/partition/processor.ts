@@ -195,6 +195,7 @@ export class PartitionProcessor implements StateMachine {
       services,
       logger,
       confirm: () => this.#confirm(),
+      mayHoldBack: () => !log.isLeader || log.awaitsCapacity,
       propose: (command, onApplied, onLost) => this.#propose(command, onApplied, onLost),
     });
     this.#leader.start();

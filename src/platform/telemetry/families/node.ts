@@ -63,6 +63,11 @@ export function nodeFamilies(registry: MetricRegistry) {
       "What is wrong now, counted by code; 0 while it is well.",
       ["code", "severity"],
     ),
+    lostWakeUps: registry.counter(
+      "stet_lost_wake_ups_total",
+      "Times that the watchdog woke work which waited for a free resource. Each is a defect.",
+      ["queue"],
+    ),
     logLinesDropped: registry.counter(
       "stet_log_lines_dropped_total",
       "Lines that were lost because no program read them.",

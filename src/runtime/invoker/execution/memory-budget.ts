@@ -1,3 +1,5 @@
+import type { WatchedQueue } from "#base/watched-queue";
+
 /** A stream that waits for memory to read a large message. */
 export interface MemoryWaiter {
   /** Called when memory for the message is reserved. */
@@ -11,7 +13,7 @@ export interface MemoryWaiter {
  * partition's log. A stream that does not fit into that budget queues. A message larger than the
  * whole budget passes when no other is held.
  */
-export class MemoryBudget {
+export class MemoryBudget implements WatchedQueue {
   readonly #bytesMax: number;
   readonly #largeBytesMax: number;
   #heldBytes = 0;
@@ -30,6 +32,11 @@ export class MemoryBudget {
   /** True while more is held than allowed. */
   get isExceeded(): boolean {
     return this.#heldBytes > this.#bytesMax;
+  }
+
+  get hasLostWakeUp(): boolean {
+    const [bytes] = this.#waiting.values();
+    return bytes !== undefined && this.#fits(bytes);
   }
 
   /** Records that a holder has `bytes` more (or less, if negative) than before. */
@@ -55,17 +62,17 @@ export class MemoryBudget {
   /** Frees reserved memory, and grants it to the waiters in order. */
   releaseLarge(bytes: number): void {
     this.#largeBytes -= bytes;
-    this.#grant();
+    this.wake();
   }
 
   /** Cancels a pending reservation. Returns false if `waiter` had none. */
   withdraw(waiter: MemoryWaiter): boolean {
     const isWaiting = this.#waiting.delete(waiter);
-    if (isWaiting) this.#grant();
+    if (isWaiting) this.wake();
     return isWaiting;
   }
 
-  #grant(): void {
+  wake(): void {
     for (const [waiter, bytes] of this.#waiting) {
       if (!this.#fits(bytes)) return;
       this.#waiting.delete(waiter);

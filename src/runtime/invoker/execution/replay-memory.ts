@@ -1,4 +1,5 @@
 import type { ScheduledCall } from "#base/clock";
+import type { NamedQueue } from "#base/watched-queue";
 import type { DeploymentId } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { LongJournal } from "../invoker-contract.ts";
@@ -55,6 +56,13 @@ export class ReplayMemory {
 
   get usedBytes(): number {
     return this.#short.usedBytes + this.#long.usedBytes;
+  }
+
+  get queues(): readonly NamedQueue[] {
+    return [
+      ["short-replays", this.#short],
+      ["long-replays", this.#long],
+    ];
   }
 
   /** True if some attempts may have to wait before they replay a short journal. */

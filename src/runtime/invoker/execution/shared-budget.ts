@@ -1,3 +1,5 @@
+import type { WatchedQueue } from "#base/watched-queue";
+
 /** The bytes that one attempt holds of a `SharedBudget`, or waits for. */
 export class BudgetShare {
   readonly budget: SharedBudget;
@@ -35,7 +37,7 @@ interface Owner {
  * than `assuredBytes` is always served, even beyond the budget. So an owner that has
  * stopped reading cannot block the others.
  */
-export class SharedBudget {
+export class SharedBudget implements WatchedQueue {
   readonly #bytesMax: number;
   readonly #assuredBytes: number;
   readonly #owners = new Map<string, Owner>();
@@ -55,6 +57,13 @@ export class SharedBudget {
   /** True if the budget is used up, or a request waits for it. */
   get isContended(): boolean {
     return this.#usedBytes >= this.#bytesMax || this.#queued.size > 0;
+  }
+
+  get hasLostWakeUp(): boolean {
+    return [...this.#queued].some((owner) => {
+      const [first] = owner.waiting.values();
+      return first !== undefined && this.#fits(owner, first);
+    });
   }
 
   /** Returns whether a further request of an owner would have to wait. */
@@ -95,9 +104,10 @@ export class SharedBudget {
   resize(share: BudgetShare, bytes: number): void {
     const change = bytes - share.bytes;
     if (change === 0 && share.granted === undefined) return;
+    const mayFreeOthers = change < 0 || share.granted !== undefined;
     const owner = this.#ownerOf(share.owner);
     this.#assign(owner, share, bytes);
-    if (change <= 0 && this.#queued.size > 0) this.#grant();
+    if (mayFreeOthers && this.#queued.size > 0) this.wake();
     if (owner.bytes === 0 && owner.waiting.size === 0) this.#owners.delete(share.owner);
   }
 
@@ -109,7 +119,7 @@ export class SharedBudget {
     share.granted = undefined;
   }
 
-  #grant(): void {
+  wake(): void {
     // Serve the owners round-robin: each served owner moves to the end of the set, where this loop
     // reaches it again.
     for (const owner of this.#queued) {

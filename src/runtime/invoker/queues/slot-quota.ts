@@ -1,3 +1,4 @@
+import type { WatchedQueue } from "#base/watched-queue";
 import { IntrusiveQueue, type IntrusiveQueueItem } from "./intrusive-queue.ts";
 
 /** An invocation that waits for a slot. */
@@ -36,7 +37,7 @@ interface Share {
  * When slots run out, invocations queue. Services are served round-robin, and so are partitions
  * within a service, so a long queue starves no other. `StoredQueues` bounds the queues.
  */
-export class SlotQuota {
+export class SlotQuota implements WatchedQueue {
   readonly #slotCount: number;
   readonly #slotsMaxOf: (service: string) => number | undefined;
   /**
@@ -79,25 +80,29 @@ export class SlotQuota {
     return this.#waitingCount === 0 ? 0 : (this.#shares.get(service)?.waitingCount ?? 0);
   }
 
+  get hasLostWakeUp(): boolean {
+    return this.#turns.some((share) => share.waitingCount > 0 && this.#mayStart(share));
+  }
+
   /** Starts `waiting` immediately if a slot is available to it, and otherwise queues it. */
   acquire(waiting: SlotWaiter): void {
     const share = this.#shareOf(waiting.service);
     if (this.#waitingCount > 0 || this.#isHandingOut || !this.#mayStart(share)) {
       this.#enqueue(share, waiting);
-      this.#handOut();
+      this.wake();
       return;
     }
     this.#isHandingOut = true;
     this.#start(share, waiting);
     this.#isHandingOut = false;
-    if (this.#waitingCount > 0) this.#handOut();
+    if (this.#waitingCount > 0) this.wake();
   }
 
   /** Frees a slot of a service. */
   release(service: string): void {
     this.#shareOf(service).usedCount--;
     this.#usedCount--;
-    if (this.#waitingCount > 0) this.#handOut();
+    if (this.#waitingCount > 0) this.wake();
   }
 
   /** Cancels a queued request for a slot. */
@@ -164,7 +169,7 @@ export class SlotQuota {
    * Grants free slots in a loop, not recursively, since an attempt may fail and free its slot
    * synchronously.
    */
-  #handOut(): void {
+  wake(): void {
     if (this.#isHandingOut) return;
     this.#isHandingOut = true;
     let refusals = 0;
@@ -174,7 +179,8 @@ export class SlotQuota {
       const waiting = this.#mayStart(share) ? nextOf(share) : undefined;
       if (share.lines.length > 0) this.#giveTurn(share);
       if (waiting === undefined) {
-        refusals++;
+        // A service that has lost its turn has shortened the round instead.
+        if (share.hasTurn) refusals++;
         continue;
       }
       refusals = 0;

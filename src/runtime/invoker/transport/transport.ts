@@ -7,6 +7,7 @@
  */
 
 import { errorMessage } from "#base/error-message";
+import type { WatchedQueue } from "#base/watched-queue";
 
 /** The address of a deployment, as registered: `http://host:port/prefix?query`. */
 export interface DeploymentAddress {
@@ -216,6 +217,8 @@ export interface TransportStats {
    */
   readonly hasFreeSlots?: boolean;
   readonly connectionsOpenedTotal: number;
+  /** The streams that wait for a connection, if the transport queues them itself. */
+  readonly queue?: WatchedQueue;
 }
 
 /** A pool of connections to one deployment. */

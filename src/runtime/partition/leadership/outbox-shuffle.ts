@@ -1,5 +1,6 @@
 import { backoffMs } from "#async/backoff";
 import type { ScheduledCall, Scheduler } from "#base/clock";
+import type { WatchedQueue } from "#base/watched-queue";
 import type { InvocationId } from "#core/model/index";
 import { type DeliveredMessage, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
 import { OUTBOX_BATCH_MESSAGES_MAX, type OutboxMemory, OutboxQueue } from "./outbox-queue.ts";
@@ -71,7 +72,7 @@ const TRUNCATE_DELAY_MS = 1_000;
  * in the table, and probes the receiver with empty deliveries until one is applied. So a receiver
  * without a leader costs no memory, no reads and no encoding, and delays no other receiver.
  */
-export class OutboxShuffle {
+export class OutboxShuffle implements WatchedQueue {
   readonly #options: OutboxShuffleOptions;
   readonly #queues = new Map<number, OutboxQueue>();
   /** Each watcher checks whether a caller of `whenDelivered` can stop waiting. */
@@ -153,6 +154,20 @@ export class OutboxShuffle {
   /** Sends the queued messages to their receiving partitions. */
   flush(): void {
     for (const queue of this.#queues.values()) this.#pump(queue);
+  }
+
+  get hasLostWakeUp(): boolean {
+    if (this.#isReading) return false;
+    return [...this.#queues.values()].some((queue) => {
+      if (queue.retry !== undefined || queue.isAlone) return false;
+      const isUnread = queue.needsRead && this.#delayedRead === undefined;
+      return isUnread || queue.readyCount > 0 || queue.isStalled;
+    });
+  }
+
+  wake(): void {
+    this.flush();
+    this.#readMore();
   }
 
   /** Messages that were sent and that the receiver has not applied yet. */

@@ -1,5 +1,6 @@
 import { assertPresent } from "#base/assert";
 import type { Logger } from "#base/logger";
+import type { NamedQueue } from "#base/watched-queue";
 import type { ProposeResult } from "#cluster";
 import type { ServerError } from "#core/errors/index";
 import type {
@@ -85,6 +86,8 @@ export interface LeaderOptions {
    * Rejects with `PARTITION_NOT_LEADER`. Returns undefined if the partition has only one replica.
    */
   confirm(): Promise<void> | undefined;
+  /** Whether proposals have a reason to wait: the log is full, or leadership is ending. */
+  mayHoldBack(): boolean;
   /** Proposes a command. `onLost` is called if leadership ends before the record is applied. */
   propose(command: Command, onApplied?: () => void, onLost?: () => void): ProposeResult;
 }
@@ -110,7 +113,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #outbox: OutboxShuffle;
   readonly #digestCheck: DigestCheck;
   /** Reports, messages and large requests that wait for space in the log. */
-  readonly #backlog = new ProposalBacklog();
+  readonly #backlog = new ProposalBacklog(() => this.#options.mayHoldBack());
   /** Decides which work a cluster pause holds back. Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedLimitGrants();
@@ -168,6 +171,13 @@ export class PartitionLeader implements InvokerHost {
 
   get partitionId(): number {
     return this.#options.partitionId;
+  }
+
+  get queues(): readonly NamedQueue[] {
+    return [
+      ["log", this.#backlog],
+      ["outbox", this.#outbox],
+    ];
   }
 
   statistics(): LeaderStatistics {
@@ -232,7 +242,7 @@ export class PartitionLeader implements InvokerHost {
 
   /** Called when the log accepts proposals again. Retries the proposals that it refused. */
   onCapacity(): void {
-    this.#backlog.retry();
+    this.#backlog.wake();
   }
 
   /** Proposes messages from another partition's outbox, in the order in which they arrive. */

@@ -1,3 +1,5 @@
+import type { WatchedQueue } from "#base/watched-queue";
+
 /** A proposal that waits for space in the log. */
 export interface WaitingProposal {
   /** Name of the sender: proposals of one sender keep their order. */
@@ -10,8 +12,11 @@ export interface WaitingProposal {
   drop?(): void;
 }
 
-/** A proposal above this size is large, and does not delay the small proposals of other senders. */
-export const LARGE_PROPOSAL_BYTES = 64 * 1024;
+/**
+ * A proposal with more payload than this is large, and does not delay the small proposals of other
+ * senders. The log's own threshold is 64 KiB, but counts the whole record, with its headers.
+ */
+export const LARGE_PROPOSAL_BYTES = 32 * 1024;
 
 /**
  * Queues the proposals that the log has refused because it was full.
@@ -19,15 +24,21 @@ export const LARGE_PROPOSAL_BYTES = 64 * 1024;
  * Senders are served round-robin, so a sender with many proposals does not starve the rest. Senders
  * whose next proposal is large wait in a separate rotation.
  */
-export class ProposalBacklog {
+export class ProposalBacklog implements WatchedQueue {
+  readonly #mayHoldBack: () => boolean;
   readonly #queues = new Map<string, WaitingProposal[]>();
   /** Senders in round-robin order, split by the size of their next proposal. */
   readonly #small = new Set<string>();
   readonly #large = new Set<string>();
   #count = 0;
 
-  get isEmpty(): boolean {
-    return this.#count === 0;
+  /** @param mayHoldBack returns whether the log gives the proposals a reason to wait */
+  constructor(mayHoldBack: () => boolean) {
+    this.#mayHoldBack = mayHoldBack;
+  }
+
+  get hasLostWakeUp(): boolean {
+    return this.#count > 0 && !this.#mayHoldBack();
   }
 
   /** True if the sender has queued proposals, behind which its later proposals must queue. */
@@ -51,26 +62,26 @@ export class ProposalBacklog {
    * Proposes as many queued proposals as the log accepts, small ones first. The log calls back only
    * after a refusal, so this goes on until each rotation is empty or has been refused.
    */
-  retry(): void {
+  wake(): void {
     let [takesSmall, takesLarge] = [true, true];
-    while (true) {
-      if (takesSmall && this.#small.size > 0) takesSmall = this.#proposeNext(this.#small);
-      else if (takesLarge && this.#large.size > 0) takesLarge = this.#proposeNext(this.#large);
-      else return;
-    }
+    do {
+      takesSmall = this.#serve(this.#small);
+      takesLarge = takesLarge && this.#serve(this.#large);
+    } while (takesSmall && this.#small.size > 0);
   }
 
-  /** Proposes for the first sender of a rotation. Returns false if the log refuses. */
-  #proposeNext(turns: Set<string>): boolean {
-    const sender = turns.values().next().value as string;
-    const queue = this.#queues.get(sender) ?? [];
-    if (queue[0]?.propose() === false) return false;
-    turns.delete(sender);
-    queue.shift();
-    this.#count--;
-    const [next] = queue;
-    if (next === undefined) this.#queues.delete(sender);
-    else this.#queue(sender, next);
+  /** Serves one rotation until it is empty. Returns false if the log refuses a proposal first. */
+  #serve(turns: Set<string>): boolean {
+    for (const sender of turns) {
+      const queue = this.#queues.get(sender) ?? [];
+      if (queue[0]?.propose() === false) return false;
+      turns.delete(sender);
+      queue.shift();
+      this.#count--;
+      const [next] = queue;
+      if (next === undefined) this.#queues.delete(sender);
+      else this.#queue(sender, next);
+    }
     return true;
   }
 

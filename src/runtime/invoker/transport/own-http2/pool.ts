@@ -9,6 +9,7 @@
 
 import { systemScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
+import type { WatchedQueue } from "#base/watched-queue";
 import { InvalidHeadError } from "#http2/header-block-writer";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import {
@@ -36,7 +37,7 @@ const PEER_WINDOWS_PER_CONNECTION = 2;
 const RECONNECT_PAUSE_MS = 1000;
 
 /** Our own HTTP/2 client over TCP (prior knowledge) or TLS (ALPN must answer h2). */
-export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueue {
+export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueue, WatchedQueue {
   readonly #target: DeploymentTarget;
   readonly #options: TransportOptions;
   readonly #encoder: HpackEncoder;
@@ -114,7 +115,21 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       streamsQueued: this.#queuedCount,
       hasFreeSlots: this.#connections.some(({ freeSlots }) => freeSlots > 0),
       connectionsOpenedTotal: this.#serial,
+      queue: this,
     };
+  }
+
+  get hasLostWakeUp(): boolean {
+    if (this.#queuedCount === 0 || (this.#connectPause ?? this.#probeTimer) !== undefined)
+      return false;
+    const connections = this.#connections;
+    if (connections.some(({ isConnecting }) => isConnecting)) return false;
+    const mayConnect = connections.length < this.#options.connectionsMax;
+    return mayConnect || connections.some(({ freeSlots }) => freeSlots > 0);
+  }
+
+  wake(): void {
+    this.#dispatch();
   }
 
   onQueuedReset(stream: Http2Stream): void {

@@ -42,6 +42,20 @@ describe("slots", () => {
     expect(log).toEqual(["slow:0", "other", "slow:1"]);
   });
 
+  test("reach a service behind one whose calls have all stopped waiting", () => {
+    const log: string[] = [];
+    const quota = new SlotQuota(1);
+    const gone = waiting(() => void log.push("gone"), { service: "A" });
+    ask(quota, log, ["A:0"]);
+    quota.acquire(gone);
+    ask(quota, log, ["B:0"]);
+    quota.abandon(gone);
+
+    quota.release("A");
+
+    expect(log).toEqual(["A:0", "B:0"]);
+  });
+
   test("are not given to who has stopped waiting", () => {
     const log: string[] = [];
     const quota = new SlotQuota(1);

@@ -10,7 +10,7 @@ describe("proposals that wait for room", () => {
   let room: { small: number; large: number };
   let proposed: string[];
   beforeEach(() => {
-    queue = new ProposalBacklog();
+    queue = new ProposalBacklog(() => false);
     room = { small: 0, large: 0 };
     proposed = [];
   });
@@ -35,10 +35,10 @@ describe("proposals that wait for room", () => {
     push("b", "b1", "large");
     room.large = 3;
 
-    queue.retry();
+    queue.wake();
 
     expect(proposed).toEqual(["a1", "b1", "a2"]);
-    expect(queue.isEmpty).toBe(true);
+    expect(queue.hasLostWakeUp).toBe(false);
   });
 
   test("do not hold up small ones of others, but those of their own sender", () => {
@@ -47,11 +47,11 @@ describe("proposals that wait for room", () => {
     push("b", "b1", "small");
     room.small = 2;
 
-    queue.retry();
+    queue.wake();
     expect(proposed).toEqual(["b1"]);
     expect([queue.holds("a"), queue.holds("b")]).toEqual([true, false]);
     room.large = 1;
-    queue.retry();
+    queue.wake();
 
     expect(proposed).toEqual(["b1", "a1", "a2"]);
   });
@@ -63,9 +63,9 @@ describe("proposals that wait for room", () => {
 
     queue.clear();
     room = { small: 9, large: 9 };
-    queue.retry();
+    queue.wake();
 
     expect([dropped, proposed]).toEqual([["a1"], []]);
-    expect(queue.isEmpty).toBe(true);
+    expect(queue.hasLostWakeUp).toBe(false);
   });
 });
