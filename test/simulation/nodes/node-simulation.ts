@@ -3,6 +3,7 @@ import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
 import { checkEnd, findUnrest } from "./node-checks.ts";
 import { SimAttempt } from "./sim-attempt.ts";
+import { drawBudgets, SimBurst } from "./sim-burst.ts";
 import { SimClient } from "./sim-client.ts";
 import { SimCluster } from "./sim-cluster.ts";
 import { SimDeployment } from "./sim-deployment.ts";
@@ -50,7 +51,7 @@ const EVENTS_MAX = 400_000;
 /**
  * A random run of whole nodes: cluster, partitions, invoker and deployment in one process under
  * virtual time, from one seed. Faults strike while clients work; then they stop, and everything
- * that was begun has to end.
+ * that was begun has to end. So does a last burst of calls, which silence follows.
  */
 export class NodeSimulation {
   readonly #seed: number;
@@ -77,12 +78,14 @@ export class NodeSimulation {
     this.#deployment = new SimDeployment(world, manifest, (deployment) => (connection) => {
       return new SimAttempt(deployment, connection, { ledger: this.#ledger, handlers: HANDLERS });
     });
+    const { pendingLimits = {}, settings } = drawBudgets(this.#random);
     this.#cluster = new SimCluster({
       world,
       random: this.#random,
       ledger: this.#ledger,
       deployment: this.#deployment,
-      settings: { threads },
+      settings: { ...settings, threads },
+      pendingLimits,
       onLine,
     });
     this.#flows = Array.from({ length: this.#random.between(1, 6) }, (_, i) => `flow-${i}`);
@@ -170,7 +173,22 @@ export class NodeSimulation {
     );
     this.#cluster.log("clients are done");
     await this.#rest(last);
+    this.#cluster.log("a burst, then silence");
+    const burst = new SimBurst(this.#lastEnvironment(), this.#random.fork());
+    await this.#finish(burst.send(), "the burst is not accepted");
+    await this.#rest(last);
+    await this.#finish(burst.check(), "the burst has no results");
     await this.#cluster.converge();
+  }
+
+  async #finish(work: Promise<void>, problem: string): Promise<void> {
+    const doneCount = this.#tasksDone + 1;
+    this.#watch(work);
+    await this.#cluster.until(
+      () => this.#tasksDone >= doneCount,
+      CLIENTS_SETTLE_MS,
+      () => problem,
+    );
   }
 
   #lastEnvironment() {

@@ -41,7 +41,7 @@ interface Arrived {
 
 const CANCEL_SIGNAL = 1;
 const FIRST_AWAKEABLE = 17;
-const BODY_BYTES_MAX = 1_000_000;
+const BODY_BYTES_MAX = 4 * 1024 * 1024;
 /** One in so many waits suspends at once. */
 const SUSPEND_ONE_IN = 4;
 const IDLE_MS_MAX = 1_500;

@@ -24,6 +24,8 @@ export interface SimClusterOptions {
   readonly deployment: SimDeployment;
   /** Settings that are not left to chance. */
   readonly settings?: Partial<ServerSettings>;
+  /** Bounds for the proposals that wait for the log, beside the other limits of groups. */
+  readonly pendingLimits?: ServerSettings["groupLimits"];
   readonly archive?: SimArchive;
   /** The brokers that subscriptions, events and the change feed reach. */
   readonly kafka?: SimKafka;
@@ -73,7 +75,7 @@ export class SimCluster {
       deployment,
       logger: this.#logger(),
       seeds: Array.from({ length: 3 }, (_, i) => addressOf(i + 1)),
-      settings: { ...drawSettings(random), ...settings },
+      settings: { ...drawSettings(random, options.pendingLimits), ...settings },
       archive,
       kafka: options.kafka,
       onEnded: (server, error) => this.#noteEnd(server, error),
@@ -292,6 +294,7 @@ export class SimCluster {
           this.#world.after(0, () => this.#replaceDamaged());
         } else if (!isExpected) this.#ledger.violate(`A node says: ${message}: ${text}`);
       }
+      if (fields?.["condition"] === "LOST_WAKE_UP") this.#ledger.violate(message);
       if (message === "Took over a snapshot") this.snapshots++;
       if (this.#onLine !== undefined) {
         this.log(`${level} ${message} ${JSON.stringify(fields ?? {}, printable)}`);
@@ -309,7 +312,7 @@ export class SimCluster {
 }
 
 /** Settings that vary from seed to seed. */
-function drawSettings(random: SimRandom): ServerSettings {
+function drawSettings(random: SimRandom, pendingLimits = {}): ServerSettings {
   return {
     threads: 1,
     partitionCount: random.pick([1, 2, 2, 3]),
@@ -325,6 +328,7 @@ function drawSettings(random: SimRandom): ServerSettings {
       messageBytesMax: random.pick([500, 4096, 1024 * 1024]),
       applyingBytesMax: random.pick([200, 4096, 1024 * 1024]),
       quietTicks: random.pick([2, 10]),
+      ...pendingLimits,
     },
     timing: {
       replicaDeadAfterMs: 15_000,

@@ -30,12 +30,22 @@ export interface AppendOutput {
   readonly position: number;
 }
 
+/** The sizes of the values that a call of a burst writes, in this order. */
+export interface SaveInput {
+  readonly text: string;
+  readonly stateBytes: number;
+  readonly stepBytes: number;
+  /** The input and the result of a call of another service, if it makes one. */
+  readonly passedBytes: number | undefined;
+}
+
 const LIST = "list";
 
 /** Handlers by `service/handler`. */
 export const HANDLERS: ReadonlyMap<string, Handler> = new Map<string, Handler>([
   ["Ledger/append", append],
   ["Ledger/read", async (attempt) => (await attempt.get(LIST)) ?? []],
+  ["Ledger/save", save],
   ["Program/run", (attempt, input) => runProgram(attempt, input as readonly ProgramStep[])],
   ["Resolver/resolve", resolve],
   ["Flow/run", runFlow],
@@ -52,6 +62,17 @@ async function append(attempt: SimAttempt, input: unknown): Promise<AppendOutput
   if (sleepMs !== undefined) await attempt.value(await attempt.sleep(sleepMs));
   await attempt.set(LIST, [...list, op]);
   return { op, position: list.length };
+}
+
+/** Returns the sizes of the values that have come back to the handler. */
+async function save(attempt: SimAttempt, input: unknown): Promise<readonly number[]> {
+  const { text, stateBytes, stepBytes, passedBytes } = input as SaveInput;
+  await attempt.set("text", "s".repeat(stateBytes));
+  const made = (await attempt.run("make", () => "m".repeat(stepBytes))) as string;
+  if (passedBytes === undefined) return [text.length, made.length, 0];
+  const say = { kind: "say", text: "p".repeat(passedBytes) } as const;
+  const [said] = (await runStep(attempt, { kind: "child", program: [say] }, "")) as [string];
+  return [text.length, made.length, said.length];
 }
 
 async function runProgram(
@@ -164,6 +185,7 @@ const TARGETS: ReadonlyMap<string, InvocationTarget> = new Map(
   [
     target("virtual-object", "exclusive", "Ledger/append"),
     target("virtual-object", "shared", "Ledger/read"),
+    target("virtual-object", "exclusive", "Ledger/save"),
     target("service", "shared", "Program/run"),
     target("service", "shared", "Resolver/resolve"),
     target("workflow", "workflow", "Flow/run"),
