@@ -22,9 +22,9 @@ const ADVICE =
 /**
  * Returns the cursor in the file, or undefined if the command should start at `from`.
  *
- * An empty file may be new (for example from `mktemp`), or may have lost its cursor. Starting at
- * `now` could then skip changes, so an empty file is accepted only with another `from`.
- * @throws OperatorError if the file exists and holds no cursor
+ * An empty file may be new (for example from `mktemp`), or may have lost its cursor, so it gets a
+ * warning. A file with zeros has surely lost it, and starting at `now` would skip changes.
+ * @throws OperatorError if the file is damaged
  */
 export async function readCursorFile(
   path: string,
@@ -36,15 +36,19 @@ export async function readCursorFile(
   if (isMissing(file)) return undefined;
   const text = textOf(path, await readFileOrStdin(file, LIMIT));
   if (CURSOR.test(text)) return text;
-  if (!BLANK.test(text)) throw damagedCursorError(path);
-  if (from === "now") throw refusal(path, "is empty");
-  warn(`The cursor file "${path}" is empty: beginning at ${from}, so changes may repeat`);
+  if (!BLANK.test(text) || (from === "now" && text !== "")) throw damagedCursorError(path);
+  const risk =
+    from === "now"
+      ? "so earlier changes are skipped. If it has lost a cursor, delete it and use --from oldest"
+      : "so changes may repeat";
+  warn(`The cursor file "${path}" is empty: beginning at ${from}, ${risk}`);
   return undefined;
 }
 
 /** Builds the error for a file that holds no valid cursor. */
 export function damagedCursorError(path: string): OperatorError {
-  return refusal(path, "holds no whole cursor");
+  const text = `The cursor file "${path}" holds no whole cursor, so it is not known which changes were read`;
+  return new OperatorError("USAGE", text, { exitCode: 2, advice: ADVICE });
 }
 
 /** Replaces the cursor durably, after flushing the changes before it to the standard output. */
@@ -83,9 +87,4 @@ function textOf(path: string, bytes: Buffer): string {
   } catch {
     throw damagedCursorError(path);
   }
-}
-
-function refusal(path: string, problem: string): OperatorError {
-  const text = `The cursor file "${path}" ${problem}, so it is not known which changes were read`;
-  return new OperatorError("USAGE", text, { exitCode: 2, advice: ADVICE });
 }

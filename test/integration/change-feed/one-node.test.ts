@@ -136,6 +136,20 @@ test("it has every kind of change of a key, in order", async () => {
   expect(await stet(node, ...words)).toEqual({ exitCode: 0, out: "", err: "" });
 });
 
+test("an empty cursor file begins now with a warning, and the next run continues", async () => {
+  const file = join(folder, "new-cursor");
+  writeFileSync(file, "");
+  const words = ["change-feed", "follow", "--from", "now", "--once", "--cursor-file", file];
+
+  const first = await stet(node, ...words);
+  await call("Shelf/later/add", "a");
+  const second = await stet(node, ...words);
+
+  expect(first).toEqual({ exitCode: 0, out: "", err: expect.stringContaining("is empty") });
+  expect(second.err).toBe("");
+  expect(linesOf(second.out)).toMatchObject([{ type: "set", key: "later" }, { type: "completed" }]);
+});
+
 test("values are encrypted on the disk, and a destroyed scope shows nothing", async () => {
   const secret = randomBytes(12).toString("hex");
   const { cursor } = await status();

@@ -1,4 +1,4 @@
-// `change-feed follow --cursor-file`: a file that holds no cursor never means "from now on".
+// `change-feed follow --cursor-file`: no file means "from now on" without a warning.
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -49,11 +49,24 @@ test("without a file the command begins now, whatever draft a crash has left", a
 });
 
 test.each([
-  ["", "", "is empty"],
-  ["", "--from now", "is empty"],
-  [" \r\n\n", "", "is empty"],
-  ["\uFEFF", "", "is empty"],
-  ["\0".repeat(12), "", "is empty"],
+  ["", ""],
+  ["", "--from now --quiet"],
+  ["\n", "--from now"],
+  [" \t\r\n\r\n", ""],
+  ["\uFEFF", ""],
+  ["\uFEFF\r\n", "--from now"],
+  [Buffer.from("\uFEFF\r\n", "utf16le"), ""],
+])("a file with %j and the options '%s' begins now, with a warning", async (content, options) => {
+  const { file, ...outcome } = await follow(content, options);
+
+  const noted = expect.stringMatching(/"FILE" is empty: beginning at now.*--from oldest/);
+  expect(outcome).toEqual({ exitCode: 0, asked: ["now"], noted });
+  expect(readFileSync(file, "utf8")).toBe(`${NEXT}\n`);
+});
+
+test.each([
+  ["\0".repeat(12), "", "holds no whole cursor"],
+  ["\0".repeat(12), "--from now", "holds no whole cursor"],
   [`${CURSOR}\n${NEXT}\n`, "--from oldest", "holds no whole cursor"],
   [`{"cursor":"${CURSOR}"}`, "", "holds no whole cursor"],
   [Buffer.from([0x41, 0xff, 0x41]), "", "holds no whole cursor"],
