@@ -2,6 +2,7 @@
  * Sends many one-way calls over one gRPC stream. Each call takes effect exactly once, however often
  * the stream is interrupted.
  */
+import process from "node:process";
 import {
   Client,
   type ClientDuplexStream,
@@ -60,9 +61,15 @@ export interface IngestOptions {
    * it.
    */
   readonly onCommitted?: (offset: number) => void;
-  /** Called for each refused record. Without this callback, the first refusal fails `ingest`. */
+  /**
+   * Called for each refused record. Without this callback, `ingest` sends a record again until its
+   * limit accepts it, and fails at any other refusal.
+   */
   readonly onRefused?: (refusal: Refusal) => void;
-  /** Called when a connection fails or cannot be made. The client reconnects automatically. */
+  /**
+   * Called when a connection fails or cannot be made, or when a record has to wait for a limit. The
+   * client retries automatically.
+   */
   readonly onRetry?: (error: Error) => void;
   /** Aborts the ingestion. Records that were already sent may still take effect. */
   readonly signal?: AbortSignal;
@@ -72,6 +79,7 @@ const PATH = "/stet.ingress.v1.Ingress/Ingest";
 /** The most unconfirmed records in flight, which is as many as the server accepts at a time. */
 const RECORDS_MAX = 1_024;
 const BYTES_MAX = 16 * 1024 * 1024;
+const LIMIT_EXCEEDED = "LIMIT_EXCEEDED";
 const BACKOFF = { firstMs: 50, maxMs: 5_000 };
 /**
  * gRPC keepalive settings. The client detects a dead server after the ping interval plus the
@@ -87,12 +95,14 @@ const FINAL: readonly number[] = [
 ];
 
 type Stream = ClientDuplexStream<Buffer, Buffer>;
+/** The error of a stream, or the refusal for which the client has cancelled it. */
+type StreamFailure = ServiceError | Refusal;
 
 /**
  * Sends the records, and resolves when all are durable or refused. Retries unavailable servers
- * indefinitely.
- * @throws Error if a record is refused and there is no `onRefused`, or if the whole stream is
- *   refused
+ * indefinitely, and also full limits if there is no `onRefused`.
+ * @throws Error if a record is refused for good and there is no `onRefused`, or if the whole stream
+ *   is refused
  */
 export async function ingest(options: IngestOptions): Promise<void> {
   await loadProtobufCodecs();
@@ -126,6 +136,7 @@ class Sender {
   #lastOffset = -1;
   #stream: Stream | undefined;
   #isRead = false;
+  #hasWarned = false;
   #onConfirmed: (() => void) | undefined;
 
   constructor(options: IngestOptions) {
@@ -206,14 +217,29 @@ class Sender {
   }
 
   /** Handles a stream's error: fails the ingestion unless reconnecting can help. */
-  #handleError(error: ServiceError): void {
+  #handleError(error: StreamFailure): void {
     try {
-      if (FINAL.includes(error.code)) throw error;
-      if (isTooLarge(error)) this.#refuseLargest();
+      if ("offset" in error) this.#reportFullLimit(refusedError(error));
+      else if (FINAL.includes(error.code)) throw error;
+      else if (hasCode(error, "PAYLOAD_TOO_LARGE")) this.#refuseLargest();
+      else if (hasCode(error, LIMIT_EXCEEDED)) this.#reportFullLimit(error);
       else this.#options.onRetry?.(error);
     } catch (reason) {
       this.fail(reason);
     }
+  }
+
+  /** A spent budget can hold the records up for days, so a program without `onRetry` is warned. */
+  #reportFullLimit(error: Error): void {
+    const { onRetry, producer } = this.#options;
+    if (onRetry !== undefined) onRetry(error);
+    else if (!this.#hasWarned) {
+      process.emitWarning(`The records of "${producer}" wait for a limit: ${error.message}`, {
+        code: "STET_INGEST_WAITS",
+        detail: "Pass onRetry to hear of each wait, or onRefused to skip such records.",
+      });
+    }
+    this.#hasWarned = true;
   }
 
   /**
@@ -236,15 +262,24 @@ class Sender {
   /**
    * Sends the records over one stream. Resolves when the stream ends, with its error if it failed.
    */
-  async #send(address: string): Promise<ServiceError | undefined> {
+  async #send(address: string): Promise<StreamFailure | undefined> {
     const client = new Client(address, credentials.createInsecure(), KEEPALIVE);
     const plain = (message: Buffer): Buffer => message;
     const metadata = new Metadata();
-    const { token } = this.#options;
+    const { token, onRefused } = this.#options;
+    if (onRefused === undefined) metadata.set("stet-end-at-limit", "true");
     if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
     const stream: Stream = client.makeBidiStreamRequest(PATH, plain, plain, metadata);
-    const ended = new Promise<ServiceError | undefined>((resolve) => {
-      stream.on("data", (message: Buffer) => this.#confirm(message));
+    const ended = new Promise<StreamFailure | undefined>((resolve) => {
+      let full: Refusal | undefined;
+      stream.on("data", (message: Buffer) => {
+        // Later answers would confirm the offset of the record that has to be sent again.
+        if (full !== undefined) return;
+        full = this.#confirm(message);
+        if (full === undefined) return;
+        resolve(full);
+        stream.cancel();
+      });
       stream.on("error", resolve);
       stream.on("end", () => resolve(undefined));
     });
@@ -260,14 +295,21 @@ class Sender {
     return error;
   }
 
-  #confirm(message: Buffer): void {
+  /**
+   * Handles a progress report. Returns the refusal of a record that has to be sent again: servers of
+   * version 0.5 ignore `stet-end-at-limit`, and list such a record as refused.
+   */
+  #confirm(message: Buffer): Refusal | undefined {
     const { committedOffset, refused = [] } = ingestResponseCodec.decode(message);
+    const [first] = refused;
+    const waits = this.#options.onRefused === undefined && first?.code === LIMIT_EXCEEDED;
     try {
-      for (const refusal of refused) this.#refuse(refusal);
-      this.#settle(committedOffset);
+      if (!waits) for (const refusal of refused) this.#refuse(refusal);
+      this.#settle(waits ? first.offset - 1 : committedOffset);
     } catch (error) {
       this.fail(error);
     }
+    return waits ? first : undefined;
   }
 
   #refuse(refusal: Refusal): void {
@@ -301,13 +343,10 @@ class Sender {
   }
 }
 
-/**
- * Returns whether a gRPC error refuses a record as too large. Its status details contain the error
- * code as plain text.
- */
-function isTooLarge({ metadata }: ServiceError): boolean {
+/** Returns whether a gRPC error has a code of Stet. Its status details contain that as plain text. */
+function hasCode({ metadata }: ServiceError, code: string): boolean {
   const [details = ""] = metadata.get("grpc-status-details-bin");
-  return details.includes("PAYLOAD_TOO_LARGE");
+  return details.includes(code);
 }
 
 function refusedError({ offset, code, message }: Refusal): Error {

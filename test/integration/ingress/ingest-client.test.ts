@@ -114,10 +114,74 @@ test("a record that a limit refuses is named once, and the others go on", async 
   expect(accepted).toEqual(["0", "3"]);
 });
 
-test("a server of 0.1, which cuts the stream instead, holds up no other record either", async () => {
+test("without onRefused, a record that a limit refuses is sent again before the next of its key", async () => {
+  const { to, partitions } = await start();
+  const tried: string[] = [];
+  partitions.reply = (request) => {
+    if (request.kind !== "append-invocation") return defaultReply(request);
+    const { id: invocationId, payload } = request.request;
+    tried.push(Buffer.from(payload).toString());
+    if (tried.length !== 2 && tried.length !== 3) return defaultReply(request);
+    const result = { kind: "failure", failure: failureOf(429, "No room") } as const;
+    return { kind: "result", invocationId, result, target: undefined, expiresAtMs: undefined };
+  };
+  const onRetry = vi.fn();
+
+  await ingest({ to, producer: "p", records: [recordOf(0), recordOf(1), recordOf(2)], onRetry });
+
+  expect(tried).toEqual(["0", "1", "1", "1", "2"]);
+  expect(onRetry).toHaveBeenCalledTimes(2);
+});
+
+/** Serves `Ingest` as an older server did. */
+async function serveIngest(handle: (stream: ServerDuplexStream<Buffer, Buffer>) => void) {
   const server = new Server({ "grpc.max_receive_message_length": -1 });
   cleanups.push(() => server.forceShutdown());
   const plain = (bytes: Buffer): Buffer => bytes;
+  const method = { path: "/stet.ingress.v1.Ingress/Ingest", requestStream: true } as const;
+  const codecs = {
+    requestSerialize: plain,
+    requestDeserialize: plain,
+    responseSerialize: plain,
+    responseDeserialize: plain,
+  };
+  server.addService({ ingest: { ...method, responseStream: true, ...codecs } }, { ingest: handle });
+  const port = await new Promise<number>((resolve, reject) => {
+    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
+      error === null ? resolve(bound) : reject(error),
+    );
+  });
+  return `127.0.0.1:${port}`;
+}
+
+test("a record that a server of 0.5 lists as over its limit is sent again, and not confirmed", async () => {
+  const refused = [{ offset: 1, code: "LIMIT_EXCEEDED", message: "No room" }];
+  const answers = [
+    [{ committedOffset: 1, refused }, { committedOffset: 2 }],
+    [{ committedOffset: 2 }],
+  ];
+  const counts: number[] = [];
+  const to = await serveIngest((stream) => {
+    const index = counts.push(0) - 1;
+    stream.on("data", () => (counts[index] = (counts[index] ?? 0) + 1));
+    stream.on("end", () => stream.end());
+    for (const answer of answers[index] ?? []) stream.write(ingestResponseCodec.encode(answer));
+  });
+  const heard: string[] = [];
+
+  await ingest({
+    ...{ to, producer: "p", records: [recordOf(0), recordOf(1), recordOf(2)] },
+    onCommitted: (offset) => heard.push(`committed ${offset}`),
+    onRetry: ({ message }) => heard.push(message),
+  });
+
+  const retry = "The record 1 was refused, LIMIT_EXCEEDED: No room";
+  expect(heard).toEqual(["committed 0", retry, "committed 2"]);
+  // The second stream has the name of the producer, and the records 1 and 2.
+  expect(counts[1]).toBe(3);
+});
+
+test("a server of 0.1, which cuts the stream instead, holds up no other record either", async () => {
   const [, code, , details, , encoded = ""] = refusalTrailers("PAYLOAD_TOO_LARGE", "too large");
   const metadata = new Metadata();
   metadata.set("grpc-status-details-bin", Buffer.from(encoded, "base64"));
@@ -134,22 +198,9 @@ test("a server of 0.1, which cuts the stream instead, holds up no other record e
     });
     stream.on("end", () => stream.end());
   };
-  const method = { path: "/stet.ingress.v1.Ingress/Ingest", requestStream: true } as const;
-  const codecs = {
-    requestSerialize: plain,
-    requestDeserialize: plain,
-    responseSerialize: plain,
-    responseDeserialize: plain,
-  };
-  server.addService({ ingest: { ...method, responseStream: true, ...codecs } }, { ingest: handle });
-  const port = await new Promise<number>((resolve, reject) => {
-    server.bindAsync("127.0.0.1:0", ServerCredentials.createInsecure(), (error, bound) =>
-      error === null ? resolve(bound) : reject(error),
-    );
-  });
 
   const heard = await send(
-    `127.0.0.1:${port}`,
+    await serveIngest(handle),
     [0, 1, 2, 3].map((offset) => recordOf(offset, offset % 2 === 1 ? LARGE : offset)),
   );
 

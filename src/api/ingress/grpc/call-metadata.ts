@@ -14,6 +14,8 @@ export const CALL_METADATA_NAMES = {
   send: "stet-send",
   delay: "stet-delay",
   idempotencyKey: "idempotency-key",
+  /** With any value except "false", a full limit ends an `Ingest` stream instead of one record. */
+  endAtLimit: "stet-end-at-limit",
 } as const;
 
 /**

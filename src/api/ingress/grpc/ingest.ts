@@ -10,9 +10,10 @@ import {
   recordOutcomesOf,
   refusedRecord,
 } from "#runtime/submit/enter-record";
+import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { type CallMessage, type OptionalFields, resolveCallMessage } from "./call-message.ts";
-import { type CallMetadata, readCallMetadata } from "./call-metadata.ts";
+import { CALL_METADATA_NAMES, type CallMetadata, readCallMetadata } from "./call-metadata.ts";
 import { IngestedRecordSubmitter, type IngestionRequest } from "./ingested-call.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
 import type { OversizedMessageHandler } from "./message-stream.ts";
@@ -30,7 +31,13 @@ export async function* ingestRecords(
   read: (onTooLarge: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
   source: IngestionRequest,
 ): AsyncGenerator<Uint8Array> {
-  const stream = new RecordStream({}, findFinalRecordRefusal);
+  const option = findHeader(source.request.exchange.headers, CALL_METADATA_NAMES.endAtLimit);
+  const endsAtLimit = option !== undefined && option !== "false";
+  const stream = new RecordStream({}, (offset, error) => {
+    const refusal = findFinalRecordRefusal(offset, error);
+    // The stream ends with the error, so no later record of the key overtakes this one.
+    return endsAtLimit && refusal?.code === "LIMIT_EXCEEDED" ? undefined : refusal;
+  });
   void new RecordReader(stream, source).run(read);
   for await (const progress of recordOutcomesOf(stream, source.environment.stopping)) {
     yield progressMessage.encode(progress);
