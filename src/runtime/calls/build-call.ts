@@ -99,12 +99,13 @@ export function buildRetentionAndFlow(
 }
 
 function readFlow(entry: HandlerEntry, call: IncomingCall): ParsedCallFlow | undefined {
-  const { target, headers, payload } = call;
+  const { target, headers, payload, sentJson } = call;
   const declared = readCallFlowControl(entry, {
     key: target.key,
     scope: target.scope,
     headers,
     payload,
+    sentJson,
   });
   const found = declared && withCallGroup(declared, entry, call);
   const { refusable } = CALL_ENTRY_POINTS[call.wayIn];

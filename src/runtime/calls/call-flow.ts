@@ -8,6 +8,7 @@ import {
   findHeaderValue,
   type ParseResult,
   readTemplateField,
+  type TemplateField,
   type TemplateInput,
   type UnreadableField,
 } from "#core/model/flow/call-template";
@@ -89,7 +90,7 @@ function readLimit(
   report: TemplateFailureReporter,
 ): string {
   const fill = (part: CallTemplate[number]): string => {
-    const value = typeof part === "string" ? part : readTemplateField(part, call);
+    const value = typeof part === "string" ? part : readTemplateField(part, call, "never");
     if (typeof value === "string") return value;
     report("limit", `${value.problem}, so such calls count under "${MISSING_LIMIT_PART}"`);
     return MISSING_LIMIT_PART;
@@ -101,6 +102,10 @@ function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: Template
   let problem: string | undefined;
   const units: CostAmounts = (flow?.cost ?? []).map(([unit, amount]) => {
     const count = readAmount(amount, call, Number.isSafeInteger);
+    if (count === 0 && typeof amount !== "number" && mayBeUnset(amount, call)) {
+      const doubt = `{${amount.text}} is 0 or not set, so such calls cost no ${unit}`;
+      reportUnreadable("cost", `${doubt}. Make the field optional to refuse calls that lack it`);
+    }
     if (typeof count === "number") return [unit, count];
     const reason = `${count.problem}, and stet.cost takes the ${unit} from it`;
     reportUnreadable("cost", reason);
@@ -108,6 +113,11 @@ function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: Template
     return [unit, UNREADABLE_COST];
   });
   return { units, problem };
+}
+
+/** Protobuf clients send the same message for a cost of 0 and for one that they forgot to set. */
+function mayBeUnset(amount: TemplateField, call: TemplateInput): boolean {
+  return typeof readTemplateField(amount, call, "if-sent") !== "string";
 }
 
 /**
@@ -153,7 +163,7 @@ function readAmount(
   isAllowed: (count: number) => boolean,
 ): number | UnreadableField {
   if (typeof amount === "number") return amount;
-  const text = readTemplateField(amount, call);
+  const text = readTemplateField(amount, call, "always");
   if (typeof text !== "string") return text;
   if (AMOUNT.test(text) && isAllowed(Number(text))) return Number(text);
   return { problem: `{${amount.text}} is no whole number from 0 on` };

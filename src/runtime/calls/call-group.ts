@@ -27,10 +27,11 @@ import type { HandlerFlowContext, ParsedCallFlow, TemplateFailureReporter } from
 export type CallGroupInputs = Pick<
   InvocationRequest,
   "target" | "limitKey" | "headers" | "payload"
-> & {
-  /** The restrictions of the caller's token. Calls from handlers and schedules have none. */
-  readonly tokenLimits?: TokenRestrictions | undefined;
-};
+> &
+  Pick<TemplateInput, "sentJson"> & {
+    /** The restrictions of the caller's token. Calls from handlers and schedules have none. */
+    readonly tokenLimits?: TokenRestrictions | undefined;
+  };
 
 /**
  * A UTF-8 decoder that rejects invalid bytes and keeps a byte order mark, so that JSON parsing
@@ -46,7 +47,7 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export function withCallGroup(
   found: ParsedCallFlow,
   source: Pick<HandlerFlowContext, "flow" | "reportUnreadable" | "allowsWaits">,
-  { target, limitKey, headers, payload, tokenLimits }: CallGroupInputs,
+  { target, limitKey, headers, payload, sentJson, tokenLimits }: CallGroupInputs,
 ): ParsedCallFlow {
   if (source.flow?.group === undefined) return found;
   const { policy, name } = source.flow.group;
@@ -56,7 +57,7 @@ export function withCallGroup(
   // waiting caller would see that.
   const problem =
     found.problem ?? (isBatch && items === undefined ? BATCH_NEEDS_LIST_MESSAGE : undefined);
-  const input = { key: target.key, scope: target.scope, headers, payload };
+  const input = { key: target.key, scope: target.scope, headers, payload, sentJson };
   const fields = name && readName(name, input, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
@@ -91,7 +92,7 @@ function readName(
   report: TemplateFailureReporter,
 ): readonly string[] | undefined {
   const parts = name.map((part) =>
-    typeof part === "string" ? part : readTemplateField(part, call),
+    typeof part === "string" ? part : readTemplateField(part, call, "if-sent"),
   );
   const problem = parts.find((part) => typeof part !== "string")?.problem;
   if (problem === undefined) return parts as string[];

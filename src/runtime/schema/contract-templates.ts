@@ -81,9 +81,7 @@ export function bindFlowToContract(
       const { steps, field } = found.input(path);
       return field?.type === "number" ? { steps, field } : { steps };
     }),
-    // Paths into the result get no field type, which would make a 0 count as missing. The handler
-    // writes its result itself, so a 0 there is a real value, not a protobuf default that Stet
-    // filled in.
+    // Paths into the result need no field type: the handler writes it, and Stet fills in no default.
     used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
     group: group && { ...group, name: group.name && bindAll(group.name) },
   };
@@ -131,7 +129,7 @@ function checkFlow(
     fields.flatMap(({ path, text }) => {
       const found = messages()?.[metadata === "used" ? "result" : "input"](path);
       const check = metadata === "cost" || metadata === "used" ? checkAmount : checkName;
-      const problem = found?.problem ?? (found?.field && check(found.field));
+      const problem = found?.problem ?? (found?.field && check(found.field, metadata));
       return problem === undefined ? [] : mismatch(`{${text}} in stet.${metadata}`, where, problem);
     }),
   );
@@ -143,12 +141,16 @@ function checkAmount({ type }: ContractField): string | undefined {
 
 /**
  * Warns about a template field that is a protobuf bool or enum without `optional`. Its default
- * value, such as false, counts as missing, although callers probably mean it as a real value.
+ * value, such as false, can count as missing, although callers probably mean it as a real value.
  */
-function checkName({ type, hasPresence, defaultValue }: ContractField): string | undefined {
+function checkName(
+  { type, hasPresence, defaultValue }: ContractField,
+  metadata: string,
+): string | undefined {
   const isMeant = type === "bool" || (type === "enum" && !UNSET_NAME.test(defaultValue));
   if (hasPresence || !isMeant) return undefined;
-  return `${defaultValue} counts as missing, like a field that is not set. Make the field optional`;
+  const where = metadata === "group" ? " in a binary message" : "";
+  return `${defaultValue} counts as missing${where}, like a field that is not set. Make the field optional`;
 }
 
 /**

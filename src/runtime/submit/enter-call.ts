@@ -64,6 +64,8 @@ export interface CallContent {
   readonly mode: "call" | "send";
   readonly limitKey: string | undefined;
   readonly payload: Uint8Array;
+  /** Only calls of a contract's method have it. See `TemplateInput`. */
+  readonly sentJson?: Uint8Array | undefined;
   /** The content type of the payload, or undefined if the caller gave none. */
   readonly contentType: string | undefined;
   /** Returns the headers for the handler. Throws `IngressError` if a header is invalid. */
@@ -176,6 +178,7 @@ export function buildCallCommand(
       target,
       headers,
       payload,
+      sentJson: content.sentJson,
       limitKey,
       idempotencyKey: givenKey,
       mayMissOutcome: true,

@@ -15,7 +15,7 @@ import type { KafkaMessage, KafkaProperties } from "#connectors/kafka/index";
 import { NodeProcess } from "#fixtures/node-process";
 import { StetProcess } from "#fixtures/stet-process";
 import { HANDLERS, type Sent, serveWays } from "../../integration/ways-in/handlers.ts";
-import { sendSameCalls } from "../../integration/ways-in/same-calls.ts";
+import { sendSameCalls, sendZeros } from "../../integration/ways-in/same-calls.ts";
 import { heardOf } from "../../integration/ways-in/senders.ts";
 import { askAdmin, statusOf } from "./admin-calls.ts";
 import { startBroker, type TestBroker } from "./broker.ts";
@@ -460,10 +460,7 @@ test("the same limited and grouped calls as through every other way in", async (
     });
   };
 
-  await sendSameCalls(
-    "kafka",
-    { send, refusesOverLimit: "never", hasNoScopes: true },
-    ways,
-    expect,
-  );
+  const way = { send, refusesOverLimit: "never", hasNoScopes: true } as const;
+  await sendSameCalls("kafka", way, ways, expect);
+  await sendZeros("kafka", way, ways, expect);
 });

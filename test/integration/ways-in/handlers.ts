@@ -8,7 +8,7 @@ import * as restate from "@restatedev/restate-sdk";
 import type { NodeProcess } from "#fixtures/node-process";
 import { askAdmin } from "../../compat/kafka/admin-calls.ts";
 
-export const HANDLERS = ["spend", "slow", "edit", "only", "scoped"] as const;
+export const HANDLERS = ["spend", "slow", "edit", "only", "numbered", "scoped"] as const;
 
 /** A call of the service `Ways`. Its user begins with the name of its way in. */
 export interface Sent {
@@ -22,14 +22,22 @@ const METADATA: Readonly<Record<Sent["handler"], Record<string, string>>> = {
   slow: { "stet.limit": "slow/{$.user_id}" },
   edit: { "stet.debounce": "quiet=300ms", "stet.group": "{$.user_id}" },
   only: { "stet.singleton": "refuse", "stet.group": "{$.user_id}" },
+  numbered: {
+    "stet.singleton": "refuse",
+    "stet.group": "{$.user_id}/{$.amount}",
+    "stet.cost": "tokens={$.amount}",
+    "stet.tool": "numbered",
+  },
   scoped: {},
 };
+
+const HELD: readonly Sent["handler"][] = ["slow", "only", "numbered"];
 
 const inputSerde = restate.serde.json as restate.Serde<unknown>;
 
 export type Ways = Awaited<ReturnType<typeof serveWays>>;
 
-/** Registers the handlers. Those named `slow` and `only` end when the test releases their user. */
+/** Registers the handlers. Those in `HELD` end when the test releases their user. */
 export async function serveWays(node: NodeProcess) {
   const runs = new Map<string, number[]>();
   const gates = new Map<string, PromiseWithResolvers<void>>();
@@ -39,12 +47,12 @@ export async function serveWays(node: NodeProcess) {
   };
   const handlerOf = (name: Sent["handler"]) =>
     restate.handlers.handler(
-      { metadata: METADATA[name] },
+      { metadata: METADATA[name], input: restate.serde.json.schema({ type: "object" }) },
       async (context: restate.Context, input: Partial<Sent["input"]> & { userId?: string }) => {
         const user = `${input.user_id ?? input.userId}`;
         await context.run(async () => {
           runs.set(user, [...(runs.get(user) ?? []), Number(input.amount)]);
-          if (name === "slow" || name === "only") await gateOf(user).promise;
+          if (HELD.includes(name)) await gateOf(user).promise;
         });
       },
     );

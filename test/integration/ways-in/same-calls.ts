@@ -17,10 +17,38 @@ export interface Way {
   /** Calls of this way have ids that are fixed, and reach a group in no order. */
   readonly isUnordered?: true;
   readonly hasNoScopes?: true;
+  /** The way sends binary protobuf, in which 0 is the same as a field that is not set. */
+  readonly isBinary?: true;
 }
 
 const EDITS = [1, 2, 3, 4, 5];
 const PAGES = ["a", "b", "c", "d"];
+
+const hear = (outcomes: readonly Outcome[]) =>
+  Promise.all(outcomes.map((each) => (typeof each === "number" ? each : each())));
+
+/** Sends 0 in a plain field of the contract, as a cost and as a part of a group's name. */
+export async function sendZeros(name: string, way: Way, ways: Ways, expect: ExpectStatic) {
+  const [payer, member] = [`${name}-free`, `${name}-zero`];
+  const send = (handler: Sent["handler"], user_id: string, amount: number) =>
+    way.send([{ handler, input: { user_id, amount } }]);
+  const expectRuns = (user: string, amounts: readonly number[]) =>
+    expect.poll(() => ways.runsOf(user), { interval: 20 }).toEqual(amounts);
+
+  // The free call takes nothing from the budget, so the whole budget fits after it.
+  expect(await hear(await send("spend", payer, 0))).toEqual([OK]);
+  await expectRuns(payer, [0]);
+  expect(await hear(await send("spend", payer, 1_000))).toEqual([OK]);
+  await expectRuns(payer, [0, 1_000]);
+
+  const holder = await send("numbered", member, 0);
+  await expectRuns(member, [0]);
+  const second = await send("numbered", member, 0);
+  if (way.isBinary) await expectRuns(member, [0, 0]);
+  else expect(await hear(second)).toEqual([409]);
+  ways.release(member);
+  expect(await hear(holder)).toEqual([OK]);
+}
 
 export async function sendSameCalls(name: string, way: Way, ways: Ways, expect: ExpectStatic) {
   const { refusesOverLimit } = way;
@@ -28,8 +56,6 @@ export async function sendSameCalls(name: string, way: Way, ways: Ways, expect: 
     handler,
     input: { user_id: `${name}-${user}`, amount },
   });
-  const hear = (outcomes: readonly Outcome[]) =>
-    Promise.all(outcomes.map((each) => (typeof each === "number" ? each : each())));
   const expectRuns = (user: string, amounts: readonly number[]) =>
     expect.poll(() => ways.runsOf(`${name}-${user}`), { interval: 20 }).toEqual(amounts);
   const overLimit = refusesOverLimit === "never" ? OK : 429;

@@ -100,12 +100,29 @@ export function overGrpc(node: NodeProcess, client: Client): Way {
 export function overContract(node: NodeProcess, client: Client): Way {
   const schema = 'syntax = "proto3"; message Input { string user_id = 1; int32 amount = 2; }';
   const type = protobuf.parse(schema, { keepCase: true }).root.lookupType("Input");
-  return inTurn(async ({ handler, input, scope }) => {
+  const way = inTurn(async ({ handler, input, scope }) => {
     const message = Buffer.from(type.encode(input).finish());
     const metadata = { "stet-scope": scope, "stet-send": "true" };
     const { error, id } = await callGrpc(client, `/acme.Typed/${handler}`, message, metadata);
     return error === null ? resultOf(node, id) : statusOf(error);
   });
+  return { ...way, isBinary: true };
+}
+
+/** Calls the contract as a browser does, with gRPC-Web. The message is JSON text. */
+export async function sendWebJson(node: NodeProcess, handler: string, json: string) {
+  const body = Buffer.concat([Buffer.alloc(5), Buffer.from(json)]);
+  body.writeUInt32BE(body.length - 5, 1);
+  const headers = { "content-type": "application/grpc-web+json", "stet-send": "true" };
+  const url = `${node.ingress}/acme.Typed/${handler}`;
+  const response = await fetch(url, { method: "POST", headers, body });
+  await response.arrayBuffer();
+  const id = response.headers.get("x-restate-id");
+  return id === null ? 400 : resultOf(node, id);
+}
+
+export function overWebJson(node: NodeProcess): Way {
+  return inTurn(({ handler, input }) => sendWebJson(node, handler, JSON.stringify(input)));
 }
 
 export function fromHandler(node: NodeProcess): Way {
@@ -146,6 +163,7 @@ export function fromSchedule(node: NodeProcess): Way {
 }
 
 export function overIngest(node: NodeProcess): Way {
+  const producer = randomUUID();
   let offset = 0;
   return {
     refusesOverLimit: "on arrival",
@@ -153,7 +171,7 @@ export function overIngest(node: NodeProcess): Way {
       const records = calls.map((call) => ({ ...call, service: "Ways", offset: ++offset }));
       const refusals = new Map<number, string>();
       await ingest({
-        ...{ to: new URL(node.ingress).host, producer: "ways", records },
+        ...{ to: new URL(node.ingress).host, producer, records },
         onRefused: (refusal) => refusals.set(refusal.offset, refusal.code),
       });
       return records.map((record) => heardOf(refusals.get(record.offset)));

@@ -1,17 +1,19 @@
 // A limit, a budget or a group does the same through every way in: a node, the official SDK, and a
 // real PostgreSQL. `compat/kafka/consumer.test.ts` sends the same calls through a real broker.
 import { readFileSync } from "node:fs";
+import process from "node:process";
 import { Client, credentials, status } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import { NodeProcess } from "#fixtures/node-process";
 import { Postgres } from "#fixtures/postgres";
+import { ingest } from "#libraries/client/index";
 import { CALL_ENTRY_POINTS, type CallEntryPoint } from "#runtime/calls/ways-in";
 import { askAdmin } from "../../compat/kafka/admin-calls.ts";
 import { decoder, encoder, INGRESS } from "../ingress/typed-client.ts";
 import { serveWays, type Ways } from "./handlers.ts";
-import { sendSameCalls, type Way } from "./same-calls.ts";
+import { sendSameCalls, sendZeros, type Way } from "./same-calls.ts";
 import * as senders from "./senders.ts";
 
 let node: NodeProcess;
@@ -57,6 +59,116 @@ afterAll(async () => {
 test.concurrent.for(SENDERS)("the same calls through %s", ([name, open], { expect }) =>
   sendSameCalls(name, open(), ways, expect),
 );
+
+const WEB_JSON: [string, () => Way] = ["web-json", () => senders.overWebJson(node)];
+
+test.concurrent.for([...SENDERS, WEB_JSON])(
+  "a cost and a group of 0 through %s",
+  ([name, open], { expect }) => sendZeros(name, open(), ways, expect),
+);
+
+function post(path: string, json: object, headers: object = {}) {
+  const all = { "content-type": "application/json", ...headers };
+  return fetch(node.ingress + path, { method: "POST", headers: all, body: JSON.stringify(json) });
+}
+
+/** Starts a call that holds the singleton of this user and the amount 0. */
+async function holdZero(user_id: string) {
+  onTestFinished(() => ways.release(user_id));
+  expect((await post("/Ways/numbered/send", { user_id, amount: 0 })).status).toBe(202);
+  await expect.poll(() => ways.runsOf(user_id)).toEqual([0]);
+}
+
+test("a tool call with 0 is in the group of 0", async () => {
+  await holdZero("tool");
+  const params = { name: "numbered", arguments: { user_id: "tool", amount: 0 } };
+  const call = { jsonrpc: "2.0", id: 1, method: "tools/call", params };
+
+  const answer = await post("/stet.mcp", call, { accept: "application/json, text/event-stream" });
+
+  expect(await answer.text()).toContain("stet.singleton");
+});
+
+test("a rerun with 0 in its new input is in the group of 0", async () => {
+  ways.release("ended");
+  const ended = await post(
+    "/Ways/numbered",
+    { user_id: "ended", amount: 1 },
+    { "idempotency-key": "k" },
+  );
+  await holdZero("rerun");
+  const path = `POST /stet/invocations/${ended.headers.get("x-restate-id")}/rerun`;
+
+  const { id } = await askAdmin<{ id: string }>(node.admin, path, {
+    input: { user_id: "rerun", amount: 0 },
+  });
+
+  expect((await fetch(`${node.ingress}/restate/attach/${id}`)).status).toBe(409);
+});
+
+test("a call of the contract that leaves its number out runs alone, with notices", async () => {
+  await holdZero("unset");
+
+  await senders.sendWebJson(node, "numbered", '{"userId": "unset"}');
+
+  await expect.poll(() => ways.runsOf("unset")).toEqual([0, 0]);
+  const health = async () => (await fetch(`${node.node}/health`)).text();
+  await expect.poll(health).toContain("{$.amount} is 0 or not set, so such calls cost no tokens");
+  await expect.poll(health).toMatch(/\{\$\.amount\} is not set [^"]* run alone/);
+});
+
+test("JSON that leaves its cost out is still refused", async () => {
+  expect((await post("/Ways/spend", { user_id: "forgetful" })).status).toBe(400);
+});
+
+test("ingest without onRefused waits for a spent budget, and warns once", async () => {
+  const warnings: string[] = [];
+  const onWarning = ({ message }: Error) => void warnings.push(message);
+  process.on("warning", onWarning);
+  onTestFinished(() => void process.off("warning", onWarning));
+  await post("/Ways/spend", { user_id: "patient", amount: 1_000 });
+  const input = { user_id: "patient", amount: 7 };
+  const records = [{ offset: 1, service: "Ways", handler: "spend", input }];
+  const committed: number[] = [];
+  const onCommitted = (offset: number) => committed.push(offset);
+
+  const sent = ingest({
+    to: new URL(node.ingress).host,
+    producer: "patient",
+    records,
+    onCommitted,
+  });
+  await Promise.race([sent, expect.poll(() => warnings).not.toEqual([])]);
+  expect(committed).toEqual([]);
+  await ways.setRule("budget/patient", { budgets: ["9000tokens/1mo"] });
+  await sent;
+
+  await expect.poll(() => ways.runsOf("patient")).toEqual([1_000, 7]);
+  expect(warnings).toEqual([expect.stringContaining('records of "patient" wait for a limit')]);
+});
+
+test("ingest without onRefused gets every record through a full queue, once", async () => {
+  await ways.setRule("slow/queued", { concurrency: 1, max_waiting: 5 });
+  const amounts = Array.from({ length: 20 }, (_, index) => index + 1);
+  const records = amounts.map((amount) => {
+    return {
+      offset: amount,
+      service: "Ways",
+      handler: "slow",
+      input: { user_id: "queued", amount },
+    };
+  });
+  const reasons: string[] = [];
+  const onRetry = ({ message }: Error) => {
+    reasons.push(message);
+    ways.release("queued");
+  };
+
+  await ingest({ to: new URL(node.ingress).host, producer: "queued", records, onRetry });
+
+  await expect.poll(() => ways.runsOf("queued").toSorted((a, b) => a - b)).toEqual(amounts);
+  expect(reasons[0]).toMatch(/RESOURCE_EXHAUSTED.*slow\/queued/);
+});
 
 test("each way in has a row in the manual", () => {
   const manual = readFileSync(new URL("../../../docs/flow-control.md", import.meta.url), "utf8");

@@ -16,7 +16,11 @@ import {
   parseAboutFields,
   toSearchableText,
 } from "#core/model/index";
-import { type ContractPath, canonicalProtoJsonValue } from "#core/model/json/contract-path";
+import {
+  type ContractPath,
+  canonicalProtoJsonValue,
+  isImplicitDefault,
+} from "#core/model/json/contract-path";
 import type { InspectedPartition } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { InspectorContext } from "./invocation-view.ts";
@@ -152,7 +156,8 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly Bu
     if (value === "" || value === "null" || fields.has(name)) continue;
     const text: string = value.startsWith('"') ? JSON.parse(value) : value;
     const shown = contract?.field ? canonicalProtoJsonValue(contract.field, text) : text;
-    if (shown !== undefined) fields.set(name, cut(shown, VALUE_CHARACTERS));
+    if (contract?.field && isImplicitDefault(contract.field, shown)) continue;
+    fields.set(name, cut(shown, VALUE_CHARACTERS));
   }
   return [...fields].map(([name, value]) => ({ name, value }));
 }

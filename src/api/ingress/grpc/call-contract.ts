@@ -99,6 +99,7 @@ export async function callContractMethod(
     entry,
     key: chooseKey(metadata.key, entry.plainTarget.serviceType === "service" ? undefined : key),
     payload: isInputNeeded(method, entry) ? payload : EMPTY_BODY,
+    sentJson: format.isJson ? received : EMPTY_BODY,
   };
   if (call.key === undefined && method.key !== undefined) requireKey(method, entry);
   const reply = await invokeHandler(request, call, environment);

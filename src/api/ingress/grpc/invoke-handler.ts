@@ -16,7 +16,7 @@ import type { RouteEnvironment } from "../http/environment.ts";
 import { credentialsToRedact, type IngressRequest } from "../http/ingress-request.ts";
 import { inputContentTypeOf } from "./payload-form.ts";
 
-export interface ResolvedGrpcCall extends CallAddress {
+export interface ResolvedGrpcCall extends CallAddress, Pick<CallContent, "sentJson"> {
   readonly wayIn: CallEntryPoint;
   /** Describes where the client passes the key, for error messages. */
   readonly keyLocation: string;
@@ -64,7 +64,7 @@ export function buildCallContent(
   call: ResolvedGrpcCall,
   environment: RouteEnvironment,
 ): CallContent {
-  const { wayIn, entry, payload, limitKey } = call;
+  const { wayIn, entry, payload, sentJson, limitKey } = call;
   const startMs = startOf(call, environment.clock);
   const mode = startMs !== undefined || call.isSend ? "send" : "call";
   const contentType = inputContentTypeOf(entry);
@@ -74,6 +74,7 @@ export function buildCallContent(
     mode,
     limitKey,
     payload,
+    sentJson,
     contentType: payload.length === 0 ? undefined : contentType,
     headers: () =>
       buildHandlerHeaders(

@@ -7,8 +7,12 @@ import { sha256 } from "../encoding/sha256.ts";
 import { findScopeNameProblem } from "../ids/scope-name.ts";
 import type { Header } from "../journal/journal-entry.ts";
 import { type LabelledInputPath, parseValuePath } from "../json/about-fields.ts";
-import { type ContractPath, canonicalProtoJsonValue } from "../json/contract-path.ts";
-import { findJsonValue, NOT_JSON, parseScalar } from "../json/json-scan.ts";
+import {
+  type ContractPath,
+  canonicalProtoJsonValue,
+  isImplicitDefault,
+} from "../json/contract-path.ts";
+import { findJsonValue, type JsonPath, NOT_JSON, parseScalar } from "../json/json-scan.ts";
 
 /** A reference to a value of a call. `text` is the reference as written between the braces. */
 export type TemplateField = { readonly text: string } & (
@@ -34,7 +38,18 @@ export interface TemplateInput {
   readonly scope: string | undefined;
   readonly headers: readonly Header[];
   readonly payload: Uint8Array;
+  /**
+   * The caller's own JSON, if Stet has built `payload` from a contract's message and so has filled
+   * in the defaults. It is empty if the message was binary.
+   */
+  readonly sentJson?: Uint8Array | undefined;
 }
+
+/**
+ * Says when `0`, `false` or an enum's first value counts as a value, in a contract's field that has
+ * no presence. With `if-sent`, the caller's JSON has to spell it out.
+ */
+export type DefaultCounts = "never" | "if-sent" | "always";
 
 /**
  * The reason why a template's field has no value for a call. The message never quotes the call's
@@ -86,15 +101,20 @@ function parseField(text: string): TemplateField | undefined {
 export function readTemplateField(
   field: TemplateField,
   call: TemplateInput,
+  defaultCounts: DefaultCounts,
 ): string | UnreadableField {
-  const value = readValue(field, call);
+  const value = readValue(field, call, defaultCounts);
   // Treat an empty string as missing, since Go, Java and protobuf write one for an unset field.
   const isUnset = value === "" && field.kind !== "key";
   if (typeof value === "string" && !isUnset) return value;
   return { problem: `{${field.text}} ${typeof value === "string" ? "is empty" : value.problem}` };
 }
 
-function readValue(field: TemplateField, call: TemplateInput): string | UnreadableField {
+function readValue(
+  field: TemplateField,
+  call: TemplateInput,
+  defaultCounts: DefaultCounts,
+): string | UnreadableField {
   const unreadable = (problem: string) => ({ problem });
   if (field.kind === "header") {
     const value = findHeaderValue(call.headers, field.name);
@@ -106,7 +126,8 @@ function readValue(field: TemplateField, call: TemplateInput): string | Unreadab
     );
   }
   if (field.kind !== "path") return call.key ?? unreadable("is missing");
-  const text = findJsonValue(call.payload, field.contract?.steps ?? field.path);
+  const steps = field.contract?.steps ?? field.path;
+  const text = findJsonValue(call.payload, steps);
   if (text === undefined) return unreadable("is missing");
   const value = text === NOT_JSON ? text : parseScalar(text);
   if (text === NOT_JSON || value === NOT_JSON)
@@ -117,14 +138,21 @@ function readValue(field: TemplateField, call: TemplateInput): string | Unreadab
   const written = isExact ? String(value) : text;
   const declared = field.contract?.field;
   if (declared === undefined || written === "") return written;
-  return (
-    canonicalProtoJsonValue(declared, written) ?? unreadable(describeUnset(declared.defaultValue))
-  );
+  const canonical = canonicalProtoJsonValue(declared, written);
+  if (canonical === "" || !isImplicitDefault(declared, canonical)) return canonical;
+  if (defaultCounts === "always" || (defaultCounts === "if-sent" && isSent(call, steps)))
+    return canonical;
+  return unreadable(describeUnset(canonical, defaultCounts));
 }
 
-function describeUnset(defaultValue: string): string {
-  if (defaultValue === "") return "is empty";
-  return `is not set (${defaultValue} counts only if the contract makes the field optional)`;
+/** Returns whether the caller wrote the value that the payload has at a path. */
+function isSent({ sentJson }: TemplateInput, steps: JsonPath): boolean {
+  return sentJson === undefined || typeof findJsonValue(sentJson, steps) === "string";
+}
+
+function describeUnset(defaultValue: string, defaultCounts: DefaultCounts): string {
+  const orSent = defaultCounts === "if-sent" ? ", or the caller's JSON spells it out" : "";
+  return `is not set (${defaultValue} counts only if the contract makes the field optional${orSent})`;
 }
 
 /**

@@ -49,21 +49,21 @@ const EMPTY = /^(?:\[\s*\]|\{\s*\})$/;
 
 /**
  * Normalizes a protobuf JSON value, so that different spellings, such as the enum number `2` and
- * its name, give the same text. Returns undefined for a default value that cannot be told from an
- * unset field.
+ * its name, give the same text.
  *
  * @param value a string without its quotes, or any other value as JSON
  */
-export function canonicalProtoJsonValue(field: ContractField, value: string): string | undefined {
-  const text = canonicalText(field, value);
-  return field.hasPresence || text !== field.defaultValue ? text : undefined;
-}
-
-function canonicalText({ type, names }: ContractField, value: string): string {
+export function canonicalProtoJsonValue(field: ContractField, value: string): string {
+  const { type, names } = field;
   if (type === "enum") return names?.get(value) ?? value;
   if (type === "list" || type === "map") return EMPTY.test(value) ? "" : value;
   if (type !== "number" || !NUMBER.test(value)) return value;
   // Normalize a number only within the safe integer range. Parsing rounds larger ones, which could
   // make two different ids equal.
   return Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? String(Number(value)) : value;
+}
+
+/** Returns whether a normalized value is one that protobuf cannot tell from an unset field. */
+export function isImplicitDefault(field: ContractField, canonical: string): boolean {
+  return !field.hasPresence && canonical === field.defaultValue;
 }

@@ -25,6 +25,8 @@ type Metadata = Readonly<Record<string, string>>;
 
 const [INT64, BOOL] = [3, 8];
 const json = (value: unknown) => Buffer.from(JSON.stringify(value));
+/** A binary message comes with no JSON of its caller. */
+const BINARY = new Uint8Array(0);
 /** A line also has `int64 unit_price [json_name = "price"]` and `bool is_free`. */
 const SET = changedSet("shop.proto", ({ messageType }) => {
   const added = [
@@ -83,8 +85,14 @@ async function start(metadata: Metadata, ofService: Metadata = {}) {
   const cache = new HandlerCache(schema);
   const entry = () =>
     assertPresent(cache.handler(assertPresent(cache.service("Orders"), ""), "placeOrder"), "");
-  const termsOf = (payload: Uint8Array) => {
-    const call = { target: entry().plainTarget, limitKey: undefined, headers: [], payload };
+  const termsOf = (payload: Uint8Array, sentJson?: Uint8Array) => {
+    const call = {
+      target: entry().plainTarget,
+      limitKey: undefined,
+      headers: [],
+      payload,
+      sentJson,
+    };
     return buildRetentionAndFlow(
       entry(),
       { ...call, wayIn: "contract" },
@@ -156,17 +164,48 @@ describe("a template", () => {
     expect(unreadable).toHaveLength(limit === "_" ? 2 : 0);
   });
 
-  test("gives a call with an unset field no group, and refuses it for its cost", async () => {
-    const { termsOf, overGrpc } = await withContract({
-      "stet.cost": "grams={$.weight}, rush={$.priority}",
-      "stet.singleton": "join",
-      "stet.group": "{$.speed}",
-    });
-    const unset = termsOf(overGrpc({ priority: 0 }));
+  test.each([
+    // The last columns say whether JSON and a binary message have a group.
+    ["weight", { weight: 0 }, true, false],
+    ["weight", { weight: "0.0" }, true, false],
+    ["weight", {}, false, false],
+    ["weight", { weight: null }, false, false],
+    ["speed", { speed: 0 }, true, false],
+    ["speed", { speed: "SPEED_UNSPECIFIED" }, true, false],
+    ["speed", {}, false, false],
+    ["lines[0].is_free", { lines: [{ isFree: false }] }, true, false],
+    ["lines[0].isFree", { lines: [{ is_free: false }] }, true, false],
+    ["lines[0].is_free", { lines: [{ count: 0 }] }, false, false],
+    ["spares.a.price", { spares: { a: { unit_price: "0" } } }, true, false],
+    ["priority", { priority: 0 }, true, true],
+    ["priority", {}, false, false],
+    ["is_gift", { is_gift: false }, true, true],
+    ["order_id", { order_id: "" }, false, false],
+    ["lines", { lines: [] }, false, false],
+  ])("groups by %s of %j in JSON: %s, in binary: %s", async (path, message, inJson, inBinary) => {
+    const metadata = { "stet.singleton": "join", "stet.group": `{$.${path}}` };
+    const { termsOf, overGrpc } = await withContract(metadata);
+    const id = termsOf(json(message)).flow?.group?.id;
 
-    expect(unset.flow?.group).toBeUndefined();
-    expect(unset.problem).toContain("{$.weight} is not set (0 counts only if the contract makes");
-    expect(termsOf(overGrpc({ weight: 3, priority: 0 })).problem).toBeUndefined();
+    expect(id !== undefined).toBe(inJson);
+    expect(termsOf(overGrpc(message), json(message)).flow?.group?.id).toBe(id);
+    expect(termsOf(overGrpc(message), BINARY).flow?.group?.id).toBe(inBinary ? id : undefined);
+  });
+
+  test("takes a cost of 0, and reports it only if the field may be unset", async () => {
+    const { termsOf, overGrpc, unreadable } = await withContract({
+      "stet.cost": "grams={$.weight}, rush={$.priority}",
+    });
+    const zeros = { weight: 0, priority: 0 };
+    const free = { flow: { cost: Object.entries({ grams: 0, rush: 0 }) }, problem: undefined };
+
+    expect(termsOf(json(zeros))).toMatchObject(free);
+    expect(termsOf(overGrpc(zeros), json(zeros))).toMatchObject(free);
+    expect(unreadable).toEqual([]);
+    expect(termsOf(overGrpc(zeros), BINARY)).toMatchObject(free);
+    expect(unreadable).toEqual([expect.stringContaining("{$.weight} is 0 or not set")]);
+    expect(termsOf(overGrpc({ weight: 3 }), BINARY).problem).toContain("{$.priority} is missing");
+    expect(termsOf(json({ priority: 0 })).problem).toContain("{$.weight} is missing");
   });
 
   test("reads a result in both spellings, where 0 is an amount", async () => {
