@@ -47,7 +47,9 @@ export async function readCursorFile(
 
 /** Builds the error for a file that holds no valid cursor. */
 export function damagedCursorError(path: string): OperatorError {
-  const text = `The cursor file "${path}" holds no whole cursor, so it is not known which changes were read`;
+  const text =
+    `The cursor file "${path}" holds no whole cursor, ` +
+    "so it is not known which changes were read";
   return new OperatorError("USAGE", text, { exitCode: 2, advice: ADVICE });
 }
 

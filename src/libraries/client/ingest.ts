@@ -296,8 +296,8 @@ class Sender {
   }
 
   /**
-   * Handles a progress report. Returns the refusal of a record that has to be sent again: servers of
-   * version 0.5 ignore `stet-end-at-limit`, and list such a record as refused.
+   * Handles a progress report. Returns the refusal of a record that has to be sent again: servers
+   * of version 0.5 ignore `stet-end-at-limit`, and list such a record as refused.
    */
   #confirm(message: Buffer): Refusal | undefined {
     const { committedOffset, refused = [] } = ingestResponseCodec.decode(message);
@@ -343,7 +343,7 @@ class Sender {
   }
 }
 
-/** Returns whether a gRPC error has a code of Stet. Its status details contain that as plain text. */
+/** Returns whether a gRPC error has a code of Stet. Its details contain that as plain text. */
 function hasCode({ metadata }: ServiceError, code: string): boolean {
   const [details = ""] = metadata.get("grpc-status-details-bin");
   return details.includes(code);

@@ -81,7 +81,7 @@ export function bindFlowToContract(
       const { steps, field } = found.input(path);
       return field?.type === "number" ? { steps, field } : { steps };
     }),
-    // Paths into the result need no field type: the handler writes it, and Stet fills in no default.
+    // Paths into the result need no field type: Stet fills in no defaults there.
     used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
     group: group && { ...group, name: group.name && bindAll(group.name) },
   };
@@ -150,7 +150,8 @@ function checkName(
   const isMeant = type === "bool" || (type === "enum" && !UNSET_NAME.test(defaultValue));
   if (hasPresence || !isMeant) return undefined;
   const where = metadata === "group" ? " in a binary message" : "";
-  return `${defaultValue} counts as missing${where}, like a field that is not set. Make the field optional`;
+  const missing = `${defaultValue} counts as missing${where}`;
+  return `${missing}, like a field that is not set. Make the field optional`;
 }
 
 /**

@@ -33,6 +33,9 @@ const METADATA: Readonly<Record<Sent["handler"], Record<string, string>>> = {
 
 const HELD: readonly Sent["handler"][] = ["slow", "only", "numbered"];
 
+type Input = Partial<Sent["input"]> & { userId?: string };
+/** A tool needs a schema of its input. */
+const toolInput = restate.serde.json.schema({ type: "object" }) as restate.Serde<Input>;
 const inputSerde = restate.serde.json as restate.Serde<unknown>;
 
 export type Ways = Awaited<ReturnType<typeof serveWays>>;
@@ -47,8 +50,8 @@ export async function serveWays(node: NodeProcess) {
   };
   const handlerOf = (name: Sent["handler"]) =>
     restate.handlers.handler(
-      { metadata: METADATA[name], input: restate.serde.json.schema({ type: "object" }) },
-      async (context: restate.Context, input: Partial<Sent["input"]> & { userId?: string }) => {
+      { metadata: METADATA[name], input: toolInput },
+      async (context: restate.Context, input: Input) => {
         const user = `${input.user_id ?? input.userId}`;
         await context.run(async () => {
           runs.set(user, [...(runs.get(user) ?? []), Number(input.amount)]);

@@ -152,7 +152,8 @@ function isSent({ sentJson }: TemplateInput, steps: JsonPath): boolean {
 
 function describeUnset(defaultValue: string, defaultCounts: DefaultCounts): string {
   const orSent = defaultCounts === "if-sent" ? ", or the caller's JSON spells it out" : "";
-  return `is not set (${defaultValue} counts only if the contract makes the field optional${orSent})`;
+  const condition = `the contract makes the field optional${orSent}`;
+  return `is not set (${defaultValue} counts only if ${condition})`;
 }
 
 /**
