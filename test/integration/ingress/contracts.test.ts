@@ -162,6 +162,7 @@ test("templates read the calls by the contract, and a wrong one is named", async
 
   expect(said).toContain('has no field "order_idd". The nearest is order_id');
   await expect.poll(health).toContain("does not fit the contract");
-  expect(await place([{ product: "tea" }])).toBe(3);
+  expect(await place([])).toBe(3);
+  expect(await place([{ product: "tea", count: 0 }])).toMatchObject({ orderId: "o1" });
   expect(await place([{ product: "tea", count: 2 }])).toMatchObject({ orderId: "o1" });
 });
