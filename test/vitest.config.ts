@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { SLOTS_MAX } from "./file-slots.ts";
 import { LongFirst } from "./long-first.ts";
+import { LOOPBACK_WORKERS } from "./loopback-workers.ts";
 import { SHARED_WORKERS } from "./shared-workers.ts";
 import { SummaryReporter } from "./summary-reporter.ts";
 
@@ -25,20 +26,10 @@ const CONNECTORS = [
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
-/** The most costly runs of real nodes, for `make integration-long`. CI has no time for them. */
-const LONG = [
-  "test/integration/cluster/{ingestion,linearizability,outbox}.test.ts",
-  "test/integration/{change-feed/failover,deployments/dial-in-cluster}.test.ts",
-  "test/integration/{faults/ordinary-*,machine/several-nodes,marks/marks,outbox/outbox}.test.ts",
-  "test/integration/{streams/protocol-three-nodes,upgrade/rolling-restart}.test.ts",
-  "test/integration/tls/{change-over,first-cluster}.test.ts",
-];
 /** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
 const CHOICES: Readonly<Record<string, readonly [include: string[], exclude: string[]]>> = {
   core: [ALL, CONNECTORS],
   connectors: [CONNECTORS, []],
-  short: [ALL, LONG],
-  long: [LONG, []],
 };
 /** Much load, full disks, or nodes that act on their load: these need the whole machine. */
 const ALONE = [
@@ -150,7 +141,6 @@ export default defineConfig({
     root,
     reporters: ["default", new SummaryReporter()],
     sequence: { sequencer: LongFirst },
-    passWithNoTests: true,
     pool: "forks",
     env: {
       // No server that a test starts asks the metadata service of this machine for credentials.
@@ -183,6 +173,8 @@ export default defineConfig({
         extends: true,
         test: {
           name: "tidy",
+          // One run may have several kinds, and a group allows only one number of workers.
+          sequence: { groupOrder: 3 },
           include: ["test/tidy/**/*.test.ts"],
           setupFiles: ["test/tidy/setup.ts"],
           ...timeouts,
@@ -198,18 +190,21 @@ export default defineConfig({
           fileParallelism: false,
           ...withoutVite,
           name: "kafka",
+          pool: LOOPBACK_WORKERS,
+          globalSetup: ["test/compat/kafka/global-setup.ts"],
           include: ["test/compat/kafka/*.test.ts"],
           testTimeout: 180_000,
           hookTimeout: 300_000,
         },
       },
-      // Need servers that their targets install.
+      // These need servers that their targets install. Keycloak is fetched by its tests.
       ...["stores", "keycloak", "import"].map((name) => ({
         extends: true as const,
         test: {
           ...timeouts,
           fileParallelism: false,
           name,
+          pool: name === "keycloak" ? "forks" : LOOPBACK_WORKERS,
           include: [`test/compat/${name}/*.test.ts`],
           hookTimeout: 600_000,
           setupFiles: ["test/integration/setup.ts"],

@@ -13,6 +13,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { isolateNetwork } from "../../fixtures/loopback.ts";
 import { NodeProcess, type Target } from "../../fixtures/node-process.ts";
+import { oracleProgram } from "../../fixtures/oracle.ts";
 import { explainUsage, readFlags } from "../../fixtures/usage-error.ts";
 import { listen } from "../conformance/support/serving/listen.ts";
 import { COMMAND_LINES, type CommandLine } from "./command-lines.ts";
@@ -27,7 +28,6 @@ const HELP = `Usage: node test/compat/cli/run.ts [--filter TEXT] [--verbose]
 `;
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
-const OFFICIAL = join(ROOT, "test/compat/conformance/node_modules/.bin/restate");
 const OURS = join(ROOT, "src", "cli", "launcher.js");
 const DEADLINE_MS = 60_000;
 const SETTINGS = { DEFAULT_NUM_PARTITIONS: "2", WORKER__CLEANUP_INTERVAL: "3s" };
@@ -66,8 +66,8 @@ async function main(): Promise<number> {
     closed: `http://127.0.0.1:${await listen(silent)}/`,
     broker: `127.0.0.1:${await listen(createServer((socket) => socket.destroy()))}`,
   };
-  const original = await runColumn("original", OFFICIAL, addresses, lines);
-  const stet = await runColumn("stet", OFFICIAL, addresses, lines);
+  const original = await runColumn("original", oracleProgram("cli"), addresses, lines);
+  const stet = await runColumn("stet", oracleProgram("cli"), addresses, lines);
   const ours = await runColumn("stet", OURS, addresses, lines);
   let failures = 0;
   for (const [at, line] of lines.entries()) {

@@ -17,7 +17,9 @@ export class Servers {
       this.#closers.push(() => node.dispose());
       return node;
     };
-    [this.source, this.target] = await Promise.all([start("original"), start("stet")]);
+    // In turn: if one failed while the other was starting, `close` would miss that one.
+    this.source = await start("original");
+    this.target = await start("stet");
     const { uri, close } = await serveExamples(this.effects);
     this.#closers.push(close);
     await ask("POST", `${this.source.admin}/deployments`, { uri });

@@ -1,14 +1,12 @@
 /** A real Kafka broker on loopback. Needs Java 17 and Maven, which fetches it once. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { createHash, randomBytes } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { mkdtemp, readFile, rename, rm, writeFile } from "node:fs/promises";
-import { homedir, tmpdir } from "node:os";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Admin } from "@platformatic/kafka";
 import { systemScheduler } from "#async/timers";
@@ -26,11 +24,9 @@ import { parseBootstrapBrokers } from "#connectors/kafka/properties";
 import type { KafkaMessage } from "#connectors/kafka/sender-types";
 import { findFreePorts } from "#fixtures/free-ports";
 import { type BrokerAddresses, brokerSettings, LISTENERS, USER } from "./broker-settings.ts";
+import { fetchJars, JAVA } from "./jars.ts";
 
 const run = promisify(execFile);
-const POM = fileURLToPath(new URL("pom.xml", import.meta.url));
-/** Starts fast and needs little memory. */
-const JAVA = ["-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 const OUTPUT_KEPT = 8_000;
 
 export const REAL_TIME = { clock: systemClock, scheduler: systemScheduler };
@@ -53,21 +49,6 @@ export async function startBroker(): Promise<TestBroker> {
     throw error;
   }
   return broker;
-}
-
-/** The folder with the broker's jars, in the cache of the user. */
-async function fetchJars(): Promise<string> {
-  const hash = createHash("sha256").update(await readFile(POM));
-  const cache = process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache");
-  const folder = join(cache, "stet", `kafka-${hash.digest("hex").slice(0, 12)}`);
-  if (existsSync(folder)) return folder;
-  const partial = `${folder}.${process.pid}`;
-  const goal = ["dependency:copy-dependencies", `-DoutputDirectory=${partial}`];
-  const env = { ...process.env, MAVEN_OPTS: [...JAVA, process.env["MAVEN_OPTS"]].join(" ") };
-  await run("mvn", ["--batch-mode", "--quiet", "--file", POM, ...goal], { env });
-  // Another run may have been faster.
-  await rename(partial, folder).catch(() => rm(partial, { recursive: true }));
-  return folder;
 }
 
 export class TestBroker {

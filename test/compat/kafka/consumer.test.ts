@@ -6,13 +6,13 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import type { KafkaMessage, KafkaProperties } from "#connectors/kafka/index";
 import { NodeProcess } from "#fixtures/node-process";
+import { oracleProgram } from "#fixtures/oracle";
 import { StetProcess } from "#fixtures/stet-process";
 import { HANDLERS, type Sent, serveWays } from "../../integration/ways-in/handlers.ts";
 import { sendSameCalls, sendZeros } from "../../integration/ways-in/same-calls.ts";
@@ -21,9 +21,6 @@ import { askAdmin, statusOf } from "./admin-calls.ts";
 import { startBroker, type TestBroker } from "./broker.ts";
 import { USER } from "./broker-settings.ts";
 
-const OFFICIAL = fileURLToPath(
-  new URL("../conformance/node_modules/.bin/restate", import.meta.url),
-);
 const PATIENCE = { timeout: 90_000, interval: 100 };
 const EARLIEST = { "auto.offset.reset": "earliest" };
 const NOT_UTF8 = new Uint8Array([0xff, 0xfe]);
@@ -370,7 +367,7 @@ test("the official command manages clusters and subscriptions; secrets stay", as
     const editor = { EDITOR: script, DO_NOT_TRACK: "1" };
     const options = { env: { ...env, ...editor } };
     const { stdout, stderr } = await promisify(execFile)(
-      OFFICIAL,
+      oracleProgram("cli"),
       ["-y", ...words.split(" ")],
       options,
     );

@@ -33,7 +33,8 @@ interface Options {
 async function main(): Promise<number> {
   const options = await readOptions();
   if (options === undefined) return 0;
-  if (options.targets.includes("original")) await isolateNetwork();
+  // The long form also runs the original's command line against Stet.
+  if (options.targets.includes("original") || !options.isShort) await isolateNetwork();
   const outcomes: Outcome[] = [];
   for (const scenario of options.scenarios) {
     print(`${scenario.name}: ${scenario.says}`);

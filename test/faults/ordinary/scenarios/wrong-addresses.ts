@@ -1,15 +1,8 @@
-import { existsSync } from "node:fs";
-import process from "node:process";
-import { fileURLToPath } from "node:url";
 import type { NodeProcess } from "#fixtures/node-process";
+import { oracleProgram } from "#fixtures/oracle";
 import { runCommand } from "../run-stet.ts";
 import type { Scenario } from "../scenario.ts";
 
-/** The command line of the original, where it is installed: people register with it. */
-const MODULES =
-  process.env["ORACLE_MODULES"] ??
-  fileURLToPath(new URL("../../../compat/conformance/node_modules", import.meta.url));
-const COMMAND = `${MODULES}/.bin/restate`;
 const PASSWORD = "open-sesame";
 
 export const scenario: Scenario = {
@@ -30,7 +23,8 @@ export const scenario: Scenario = {
       const isClear = status === 400 && text.includes(reason);
       stage.check(`${what}: the answer says it`, isClear, `${status} ${text}`);
     }
-    if (existsSync(COMMAND)) {
+    // People register with the original's command line. The short form runs without isolation.
+    if (!stage.isShort) {
       // The command itself completes or refuses the other two.
       for (const [what, uri, reason] of wrong.slice(0, 2)) {
         const printed = await register(node, uri);
@@ -44,5 +38,5 @@ export const scenario: Scenario = {
 async function register({ admin, folder }: NodeProcess, uri: string): Promise<string> {
   const words = ["deployments", "register", "--yes", uri] as const;
   const variables = { RESTATE_ADMIN_URL: admin, HOME: folder, DO_NOT_TRACK: "1" };
-  return (await runCommand([COMMAND, ...words], variables)).text;
+  return (await runCommand([oracleProgram("cli"), ...words], variables)).text;
 }
