@@ -1,11 +1,21 @@
 import process from "node:process";
-import type { Reporter, SerializedError, TestCase, TestModule } from "vitest/node";
+import type {
+  Reporter,
+  SerializedError,
+  TestCase,
+  TestModule,
+  TestSpecification,
+  TestSuite,
+} from "vitest/node";
+import { closingLines } from "./fixtures/closing-lines.ts";
 
 declare module "vitest" {
-  /** What `integration/setup.ts` notes about a file. */
   interface TaskMeta {
+    /** `integration/setup.ts` notes these two about a file. */
     cpuSeconds?: number;
     leftRunning?: readonly string[];
+    /** Why a test is skipped, or all tests of a suite. `fixtures/skip.ts` sets it. */
+    skipReason?: string;
   }
 }
 
@@ -13,44 +23,67 @@ const REASON_MAX = 300;
 const LOG_MAX = 600;
 /** Quicker files are not worth a look. */
 const SLOW_SECONDS_MIN = 5;
+const NO_REASON = "It is skipped without a reason. Use skipWhen, or skip(condition, reason).";
 
 /**
- * Ends every run with a line for each failure and one plain line, `N passed, N failed`, for people
- * and for `.ci/run`. Before them come slow files, and files that have left something running,
- * which costs a new worker.
+ * Ends every run with a line for each failure, the reasons for skipped tests, and one plain line,
+ * `N passed, N failed, N skipped`, for people and for `.ci/run`. Before them come slow files, and
+ * files that have left something running, which costs a new worker.
  *
- * A file that does not load and an error outside of any test count as one failure each; a skipped
- * test counts as neither and is named if there is one.
+ * These count as one failure each: a file that does not load, an error outside of any test, a test
+ * that is skipped without a reason, and a run that has chosen no test.
  */
 export class SummaryReporter implements Reporter {
+  /** Whether the command chooses tests by name or line. Vitest marks all others as skipped. */
+  #isNarrowed = false;
+
+  onTestRunStart(files: readonly TestSpecification[]): void {
+    this.#isNarrowed = files.some(
+      ({ project, testLines = [] }) =>
+        project.globalConfig.testNamePattern !== undefined || testLines.length > 0,
+    );
+  }
+
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
-    const count = { passed: 0, failed: errors.length, skipped: 0 };
+    let passed = 0;
     const failures = errors.map((error) => failure("outside of any test", error));
+    const reasons: string[] = [];
     for (const module of modules) {
-      let testFailures = 0;
+      const hasFailed = module.state() === "failed";
+      const failuresBefore = failures.length;
       for (const test of module.children.allTests()) {
-        const { state } = test.result();
-        if (state === "failed") {
-          testFailures += 1;
-          failures.push(failure(nameOf(test), test.result().errors?.[0]));
-        }
-        if (state === "passed" || state === "skipped") count[state] += 1;
+        const { state, errors: [error] = [] } = test.result();
+        if (state === "passed") passed += 1;
+        if (state === "failed") failures.push(failure(nameOf(test), error));
+        if (state !== "skipped") continue;
+        const reason = skipReasonOf(test);
+        if (reason !== undefined) reasons.push(reason);
+        else if (this.#isNarrowed) continue;
+        else if (hasFailed) reasons.push("their file has failed");
+        else failures.push(failure(nameOf(test), { message: NO_REASON }));
       }
-      const moduleFailed = module.state() === "failed" && testFailures === 0;
-      if (moduleFailed) failures.push(failure(module.relativeModuleId, module.errors()[0]));
-      count.failed += moduleFailed ? 1 : testFailures;
+      if (hasFailed && failures.length === failuresBefore) {
+        failures.push(failure(module.relativeModuleId, module.errors()[0]));
+      }
     }
-    const skipped = count.skipped === 0 ? "" : `, ${count.skipped} skipped`;
+    if (passed + failures.length === 0 && (this.#isNarrowed || reasons.length === 0)) {
+      failures.push(failure("the run", { message: "No test that can run matches the command." }));
+    }
+    if (failures.length > 0) process.exitCode = 1;
     // After the other reporters, whose last lines are written in this turn.
     process.once("exit", () => {
-      const lines = [
-        ...modules.flatMap(leftLineOf),
-        ...modules.flatMap(slowLineOf),
-        ...failures,
-      ].join("");
-      process.stdout.write(`${lines}${count.passed} passed, ${count.failed} failed${skipped}\n`);
+      const lines = [...modules.flatMap(leftLineOf), ...modules.flatMap(slowLineOf), ...failures];
+      const closing = closingLines({ passed, failed: failures.length }, reasons);
+      process.stdout.write(`${lines.join("")}${closing}`);
     });
   }
+}
+
+function skipReasonOf(task: TestCase | TestSuite | TestModule): string | undefined {
+  if (task.type === "module") return undefined;
+  const result = task.type === "test" ? task.result() : undefined;
+  const note = result?.state === "skipped" ? result.note : undefined;
+  return note || task.meta().skipReason || skipReasonOf(task.parent);
 }
 
 function slowLineOf(module: TestModule): string[] {

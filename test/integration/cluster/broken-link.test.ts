@@ -9,7 +9,9 @@ const RUN = join(import.meta.dirname, "../../faults/failover/broken-link.ts");
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;
 
-test("every node serves every key, and says what is wrong", { timeout: TIMEOUT_MS }, async () => {
+test("every node serves every key, and says what is wrong", { timeout: TIMEOUT_MS }, async ({
+  skip,
+}) => {
   // A process of its own, since it enters namespaces where it may cut the network.
   const child = spawn(process.execPath, [RUN], { stdio: ["ignore", "pipe", "inherit"] });
   let output = "";
@@ -20,7 +22,7 @@ test("every node serves every key, and says what is wrong", { timeout: TIMEOUT_M
   const [exitCode] = await once(child, "close");
 
   expect(exitCode, output).toBe(0);
-  if (output.startsWith("nothing can be cut here")) return;
+  skip(output.startsWith("nothing can be cut here"), "unshare cannot cut the network here");
   const lines = output.trim().split("\n");
   const told = ["200", "LINK_BROKEN"];
   expect(lines.map((line) => JSON.parse(line))).toEqual(

@@ -13,7 +13,9 @@ const SEED = 1;
 /** A bound for hangs, not for speed. */
 const TIMEOUT_MS = 300_000;
 
-test("objects of a cluster under faults are linearizable", { timeout: TIMEOUT_MS }, async () => {
+test("objects of a cluster under faults are linearizable", { timeout: TIMEOUT_MS }, async ({
+  skip,
+}) => {
   // A process of its own, since it enters namespaces where it may cut the network.
   const child = spawn(process.execPath, [
     RUN,
@@ -33,4 +35,6 @@ test("objects of a cluster under faults are linearizable", { timeout: TIMEOUT_MS
 
   expect(exitCode, output).toBe(0);
   expect(output).toMatch(/\n[1-9]\d* passed, 0 failed\n$/);
+  // The other faults have passed, but that is not the whole test.
+  skip(output.includes("the network is not cut"), "unshare cannot cut the network here");
 });

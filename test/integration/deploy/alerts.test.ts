@@ -4,12 +4,14 @@ import { spawnSync } from "node:child_process";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
+import { skipWhen } from "#fixtures/skip";
 
 const PROMTOOL = process.env["PROMTOOL"] ?? "promtool";
 const pathOf = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const isMissing = spawnSync(PROMTOOL, ["--version"]).error !== undefined;
+const needsPromtool = skipWhen(isMissing, "promtool is missing (Debian's package prometheus)");
 
-test.skipIf(isMissing).each([
+test.each([
   [
     "check",
     "rules",
@@ -17,7 +19,7 @@ test.skipIf(isMissing).each([
     pathOf("../../../deploy/monitoring/condition-alerts.yaml"),
   ],
   ["test", "rules", pathOf("./alerts.promtool.yaml")],
-])("promtool %s %s", (...parameters) => {
+])("promtool %s %s", needsPromtool, (...parameters) => {
   const { status, stdout, stderr } = spawnSync(PROMTOOL, parameters, { encoding: "utf8" });
 
   expect(status, `${stdout}${stderr}`).toBe(0);

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { afterAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
+import { skipWhen } from "#fixtures/skip";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { serveUpgradeServices } from "../../simulation/stored-data/upgrade-services.ts";
 
@@ -18,6 +19,7 @@ const POLL_MS = 50;
 const folder = mkdtempSync(join(tmpdir(), "stet-full-"));
 const isPossible =
   spawnSync("unshare", [...namespaces, "sh", "-c", MOUNT, "sh", folder, "true"]).status === 0;
+const needsMount = skipWhen(!isPossible, "unshare cannot mount a small file system here");
 let node: NodeProcess | undefined;
 let deployment: Http2Server | undefined;
 afterAll(async () => {
@@ -36,25 +38,22 @@ async function start(mount = MOUNT, startsUnready = false): Promise<NodeProcess>
   return node;
 }
 
-test.skipIf(!isPossible)(
-  "a node on a full disk says so, and starts when there is space",
-  async () => {
-    const fillFirst = MOUNT.replace("&& shift", '&& { cat /dev/zero > "$1/filler"; shift; }');
-    const starting = await start(fillFirst, true);
-    const health = async (): Promise<string> =>
-      fetch(`${starting.node}/health`).then(
-        (answer) => answer.text(),
-        () => "",
-      );
+test("a node on a full disk says so, and starts when there is space", needsMount, async () => {
+  const fillFirst = MOUNT.replace("&& shift", '&& { cat /dev/zero > "$1/filler"; shift; }');
+  const starting = await start(fillFirst, true);
+  const health = async (): Promise<string> =>
+    fetch(`${starting.node}/health`).then(
+      (answer) => answer.text(),
+      () => "",
+    );
 
-    await eventually(async () => expect(await health()).toContain("STORAGE_FULL"));
-    unlinkSync(join("/proc", String(starting.pid), "root", folder, "filler"));
-    await starting.whenReady();
+  await eventually(async () => expect(await health()).toContain("STORAGE_FULL"));
+  unlinkSync(join("/proc", String(starting.pid), "root", folder, "filler"));
+  await starting.whenReady();
 
-    expect(await health()).toContain('"problems":[]');
-    await starting.dispose();
-  },
-);
+  expect(await health()).toContain('"problems":[]');
+  await starting.dispose();
+});
 
 /** Writes zeros until there is no space at all. */
 function fill(file: string): void {
@@ -75,7 +74,7 @@ function writeUntilFull(descriptor: number, bytes: number): void {
   }
 }
 
-test.skipIf(!isPossible)("a node on a full disk refuses calls until there is space", async () => {
+test("a node on a full disk refuses calls until there is space", needsMount, async () => {
   const { ingress, admin, node: port, pid } = await start();
   const serving = await serveUpgradeServices({ isFixed: true });
   deployment = serving.server;

@@ -193,7 +193,10 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasSqlIndex) =
     await expect(plan).rejects.toThrow("EXPLAIN needs a token without limits");
   });
 
-  test.runIf(hasSqlIndex)("lists and counts have no others", async () => {
+  // Only the mirror answers lists and counts, so the other variant has no such test.
+  if (!hasSqlIndex) return;
+
+  test("lists and counts have no others", async () => {
     const ask = async (limits?: TokenRestrictions) => {
       const question = {
         kind: "list",

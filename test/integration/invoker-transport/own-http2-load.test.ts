@@ -7,6 +7,7 @@ import { join } from "node:path";
 
 import { afterEach, describe, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
+import { skipWhen } from "#fixtures/skip";
 import { HTTP2_ERROR } from "#http2/protocol";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
@@ -192,8 +193,9 @@ test("a certificate that nobody vouches for is refused", async () => {
 });
 
 const hasNghttpd = spawnSync("nghttpd", ["--version"]).status === 0;
+const needsNghttpd = skipWhen(!hasNghttpd, "nghttpd is missing (Debian's package nghttp2-server)");
 
-describe.skipIf(!hasNghttpd)("nghttpd", () => {
+describe("nghttpd", needsNghttpd, () => {
   async function startNghttpd(
     extra: readonly string[],
   ): Promise<{ transport: Transport; file: Buffer }> {

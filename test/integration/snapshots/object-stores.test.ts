@@ -19,6 +19,7 @@ import process from "node:process";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { systemRandom } from "#cluster";
 import { FakeS3, S3_BUCKET, S3_KEY, S3_REGION, S3_SECRET } from "#fixtures/s3-server";
+import { skipWhen } from "#fixtures/skip";
 import { bytes, LIMIT, openTestStore, read, testStoreContract } from "#fixtures/store-contract";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { ObjectStoreSettings } from "#platform/object-store/open-object-store";
@@ -91,19 +92,18 @@ describe("a directory", () => {
     expect(listed).toContainEqual({ key: "parts/kept", bytes: 0 });
   });
 
-  test.runIf(process.platform === "linux")(
-    "refuses a folder that cannot be made in its parent",
-    async () => {
-      const removed = join(folder, "removed");
-      mkdirSync(removed);
-      const descriptor = openSync(removed, "r");
-      onTestFinished(() => closeSync(descriptor));
-      rmSync(removed, { recursive: true });
-      const store = open({ destination: `file:///proc/self/fd/${descriptor}/a/b` });
+  const needsLinux = skipWhen(process.platform !== "linux", "only Linux has /proc/self/fd");
 
-      await expect(store.put("key", bytes("text"))).rejects.toThrow("ENOENT");
-    },
-  );
+  test("refuses a folder that cannot be made in its parent", needsLinux, async () => {
+    const removed = join(folder, "removed");
+    mkdirSync(removed);
+    const descriptor = openSync(removed, "r");
+    onTestFinished(() => closeSync(descriptor));
+    rmSync(removed, { recursive: true });
+    const store = open({ destination: `file:///proc/self/fd/${descriptor}/a/b` });
+
+    await expect(store.put("key", bytes("text"))).rejects.toThrow("ENOENT");
+  });
 
   test("shows neither drafts nor locks, and leaves none behind", async () => {
     const store = open({ destination: `file://${folder}` });

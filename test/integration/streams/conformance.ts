@@ -15,10 +15,14 @@ export function describeConformance(nodes: readonly NodeProcess[]): void {
       const tests = timed?.type === "suite" ? timed.tasks : [];
       expect(tests).not.toEqual([]);
       for (const test of tests) test.retry = 3;
+      for (const { name, meta } of tasks) {
+        if (name === "Reserved subscription APIs")
+          meta.skipReason = "Stet's streams have no subscriptions";
+      }
     });
     let [asked, step] = [0, 1];
     beforeEach(({ task, skip }) => {
-      skip(task.suite?.name.startsWith("Fork - ") === true, "Stet has no forks");
+      skip(task.suite?.name.startsWith("Fork - ") === true, "Stet's streams have no forks");
       // This test compares two URLs.
       step = task.name === "should create a stream" ? 0 : 1;
     });

@@ -3,6 +3,7 @@
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findChromium } from "#fixtures/chromium";
+import { skipWhen } from "#fixtures/skip";
 import { QUESTIONS } from "../../product/console/questions.ts";
 import { openShop, type Shop } from "../../product/console/sample/shop.ts";
 import { SIZE_MAX, sizeOfConsole } from "../../product/console/size.ts";
@@ -22,7 +23,12 @@ test("a first visit loads no more than is allowed", () => {
   expect(size).toBeLessThanOrEqual(SIZE_MAX);
 });
 
-describe.skipIf(isWithoutBrowser())("the console answers", () => {
+const needsBrowser = skipWhen(
+  isWithoutBrowser(),
+  "Chromium is missing (Debian's package chromium)",
+);
+
+describe("the console answers", needsBrowser, () => {
   let shop: Shop;
   let visitor: Visitor;
   beforeAll(async () => {
@@ -56,7 +62,6 @@ function isWithoutBrowser(): boolean {
     findChromium();
     return false;
   } catch {
-    console.log("There is no Chromium here: the console is not tested");
     return true;
   }
 }

@@ -36,7 +36,7 @@ async function main(): Promise<number> {
       const reason = isUntried ? undefined : kind.whyUntried?.();
       if (reason === undefined) return true;
       counts.skipped += 1;
-      print(`skipped ${kind.name}: ${reason}`);
+      print(`SKIPPED 1: the package ${kind.name}: ${reason}`);
       return false;
     });
     const paths = new Set<string>();

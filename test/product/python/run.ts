@@ -35,12 +35,14 @@ const sourcesOf = (template: string) => join(ROOT, "src", "cli", "templates", te
 
 /** Counts a check as one, or as the tests of pytest's summary. */
 async function check(name: string, run: () => Promise<string>): Promise<void> {
-  const [isOk, output] = await run().then(
+  const [hasSucceeded, output] = await run().then(
     (printed) => [true, printed] as const,
     (error: Error) => [false, error.message] as const,
   );
   const summary = output.trim().split("\n").at(-1) ?? "";
   const countOf = (word: string) => Number(new RegExp(`(\\d+) ${word}`).exec(summary)?.[1] ?? 0);
+  // These tests have all that they need, so none has a reason to be skipped.
+  const isOk = hasSucceeded && countOf("skipped") === 0;
   counts.passed += Math.max(countOf("passed"), isOk ? 1 : 0);
   counts.failed += Math.max(countOf("failed") + countOf("error"), isOk ? 0 : 1);
   print(isOk ? `ok  ${name}: ${summary}` : `${output}\nFAILED  ${name}: ${summary}`);

@@ -1,6 +1,7 @@
 /** The result of a run: a line per check, a column per way, and the sums. */
 
 import { writeFileSync } from "node:fs";
+import { closingLines } from "../../../fixtures/closing-lines.ts";
 
 import type { Check } from "./check.ts";
 import type { Way } from "./way.ts";
@@ -70,7 +71,15 @@ function printSums(checks: readonly Check[], results: Results): void {
     `conformance: ${checks.length} checks; ${differing} where Stet differs on purpose (*)\n`,
   );
   const all = outcomesOf(results);
-  process.stdout.write(`${countOf(all, "ok")} passed, ${countOf(all, "failed")} failed\n`);
+  const skipped = all.filter(({ kind }) => kind === "skipped" || kind === "missing");
+  const reasons = skipped.map(({ detail }) => detail ?? "the check is written for another way");
+  const counts = { passed: countOf(all, "ok"), failed: countOf(all, "failed") };
+  process.stdout.write(
+    closingLines(
+      counts,
+      reasons.map((reason) => `conformance: ${reason}`),
+    ),
+  );
 }
 
 function outcomesOf(results: Results): Outcome[] {

@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { afterAll, expect, test } from "vitest";
+import { skipWhen } from "#fixtures/skip";
 
 const CHILD = join(import.meta.dirname, "full-store-child.ts");
 const MOUNT = 'mount -t tmpfs -o size=32m tmpfs "$1" && shift && exec "$@"';
@@ -21,7 +22,12 @@ function runMounted(...command: readonly string[]): ReturnType<typeof spawnSync>
   return spawnSync("unshare", mounted, { timeout: TIMEOUT_MS });
 }
 
-test.skipIf(runMounted("true").status !== 0)("writes wait for space, and lose nothing", () => {
+const needsMount = skipWhen(
+  runMounted("true").status !== 0,
+  "unshare cannot mount a small file system here",
+);
+
+test("writes wait for space, and lose nothing", needsMount, () => {
   const { stdout, stderr } = runMounted(process.execPath, CHILD, folder);
 
   const expected = { states: [true, false], failures: [], missing: 0, isLast: true };

@@ -19,9 +19,7 @@ describe("own scripts", () => {
   declareScripts(OWN_FOLDER);
 });
 
-describe.skipIf(publicFolder === undefined)("public scripts", () => {
-  if (publicFolder !== undefined) declareScripts(publicFolder);
-});
+if (publicFolder !== undefined) describe("public scripts", () => declareScripts(publicFolder));
 
 function declareScripts(folder: string): void {
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" })
