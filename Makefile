@@ -1,7 +1,7 @@
 # The one entry point for people and CI. `make` alone lists the targets.
 
 NODE    = $(shell [ -x node_modules/.bin/node ] && echo node_modules/.bin/node || echo node)
-VITEST  = $(NODE) node_modules/vitest/vitest.mjs run --config test/vitest.config.ts
+VITEST  = $(NODE) test/run-vitest.ts
 TSC     = $(NODE) node_modules/typescript/bin/tsc $(TSC_FLAGS)
 BIOME   = $(NODE) node_modules/@biomejs/biome/bin/biome
 PROTOC  = $(NODE) node_modules/protobufjs-cli/bin
@@ -152,20 +152,27 @@ generate:
 	  $(PROTOC)/pbjs -t json --keep-case -o $(OUT)/$$(basename $$source .proto).json $$source || exit 1; \
 	done
 
-verify: check test simulation conformance-stet integration-all ## everything a merge needs
+verify: ## everything a merge needs: .ci/run, which lists the targets; needs Linux
+	@.ci/run
+
+system-packages: ## install the programs that verify needs, from Debian's packages; as root or with sudo
+	@.ci/install
+
+oracle: $(ORACLE) ## install the original server, for the scripts that you start without make
+emulators: $(EMULATORS)/.bin/fake-gcs-server
 
 clean: ## remove what was built and the state of `make dev`; keeps node_modules
 	rm -rf .build .stet .bench
 
 ##@ Unit tests
 
-test: node_modules/.stet-setup ## unit, scenario and replay tests
-	@$(VITEST) --project unit
+test: node_modules/.stet-setup ## unit, scenario and replay tests; one file or folder of any kind: make test ARGS=path
+	@$(VITEST) $(ARGS)
 
 ##@ Simulation: virtual time
 
 simulation: node_modules/.stet-setup ## whole clusters under virtual time, always with the same seeds
-	@$(VITEST) --project simulation
+	@$(VITEST) --project simulation $(ARGS)
 
 sim: node_modules/.stet-setup test/simulation/nodes/run.ts ## the same with other seeds: make sim SECONDS=60, make sim SEED=7
 sim: OPTIONS = $(if $(SEED),--from $(SEED) --seeds 1 --trace,--seconds $(or \
@@ -176,7 +183,7 @@ planted-bugs: node_modules/.stet-setup ## plants known defects one by one; each 
 
 test-raft: node_modules/.stet-setup ## run etcd-format scripts against the Raft core: make test-raft DIR=folder
 	@test -n "$(DIR)" || { echo "Usage: make test-raft DIR=folder"; exit 2; }
-	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/simulation/scenario/raft
+	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/simulation/scenario/raft $(ARGS)
 
 replay-record: setup ## let this build write the replay fixture of a release: make replay-record VERSION=2
 	@$(NODE) test/simulation/stored-data/record.ts --version "$(VERSION)"
@@ -184,19 +191,13 @@ replay-record: setup ## let this build write the replay fixture of a release: ma
 ##@ Integration: real sockets, disks and processes
 
 integration: setup ## real sockets, real RocksDB, real processes
-	@INTEGRATION=core $(VITEST) --project 'integration*'
+	@INTEGRATION=core $(VITEST) --project 'integration*' $(ARGS)
 
 connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL engine, object stores, sign-on, webhooks, traces
-	@INTEGRATION=connectors $(VITEST) --project 'integration*'
+	@INTEGRATION=connectors $(VITEST) --project 'integration*' $(ARGS)
 
 integration-all: setup ## integration and connectors in one run, which takes less time than both
-	@INTEGRATION=all $(VITEST) --project 'integration*'
-
-integration-short: setup ## integration-all without its most costly files, as CI runs it
-	@INTEGRATION=short $(VITEST) --project 'integration*'
-
-integration-long: setup ## only those files: clusters under faults, upgrades, changes of certificates
-	@INTEGRATION=long $(VITEST) --project 'integration*'
+	@INTEGRATION=all $(VITEST) --project 'integration*' $(ARGS)
 
 ##@ Compatibility: the original server, SDKs and standards
 
@@ -216,28 +217,24 @@ mcp-short: OPTIONS = --short
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 
-# Runs a command in a network that has loopback alone, so that it cannot reach any other host.
-on-loopback = unshare --net $$([ $$(id -u) = 0 ] || echo --map-root-user) \
-  sh -c 'ip link set lo up && exec $(1)'
-
-stores: setup $(EMULATORS)/.bin/fake-gcs-server ## backups in Azurite and fake-gcs-server; needs Linux and Go
-	@$(call on-loopback,$(VITEST) --project stores $(ARGS))
+stores: setup emulators ## backups in Azurite and fake-gcs-server; needs Linux and Go
+	@$(VITEST) --project stores $(ARGS)
 
 import: setup $(ORACLE) ## a shop moves from the original to Stet, and back: make import OBJECTS=100000 ORDERS=1000; needs Linux
-	@$(call on-loopback,$(VITEST) --project import --bail 1 $(ARGS))
+	@$(VITEST) --project import --bail 1 $(ARGS)
 
 import-short: setup $(ORACLE) ## a cron job, a payment and a workflow move from the original, as CI runs it; needs Linux
-	@$(call on-loopback,$(VITEST) --project import --bail 1 examples.test)
+	@$(VITEST) --project import --bail 1 examples.test $(ARGS)
 
 keycloak: setup ## people and programs sign in at a real Keycloak; needs Java with Maven
-	@$(VITEST) --project keycloak
+	@$(VITEST) --project keycloak $(ARGS)
 
-kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Java with Maven
+kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Linux, Java with Maven
 	@$(VITEST) --project kafka
 	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)
 
-kafka-short: setup ## subscriptions to a real broker, as CI runs them; needs Java with Maven
-	@$(VITEST) --project kafka consumer.test -t '^(?!the official command)'
+kafka-short: setup $(ORACLE) ## subscriptions to a real broker, as CI runs them; needs Linux, Java with Maven
+	@$(VITEST) --project kafka consumer.test $(ARGS)
 
 ##@ Faults: crashes, failover and upgrades under load
 
@@ -285,4 +282,4 @@ lint: node_modules/.stet-setup ## format, lint, types (root and pure folders), g
 	  || { echo "proto/gen is stale: run make proto"; exit 1; }
 
 tidy: node_modules/.stet-setup ## the rules of the layout, and generated pages fresh
-	@$(VITEST) --project tidy
+	@$(VITEST) --project tidy $(ARGS)
