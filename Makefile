@@ -159,6 +159,7 @@ system-packages: ## install the programs that verify needs, from Debian's packag
 	@.ci/install
 
 oracle: $(ORACLE) ## install the original server, for the scripts that you start without make
+python-tools: $(PYTHON_TOOLS)/.stet-setup
 emulators: $(EMULATORS)/.bin/fake-gcs-server
 
 clean: ## remove what was built and the state of `make dev`; keeps node_modules
@@ -185,18 +186,18 @@ test-raft: node_modules/.stet-setup ## run etcd-format scripts against the Raft 
 	@test -n "$(DIR)" || { echo "Usage: make test-raft DIR=folder"; exit 2; }
 	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/simulation/scenario/raft $(ARGS)
 
-replay-record: setup ## let this build write the replay fixture of a release: make replay-record VERSION=2
+replay-record: setup python-tools ## let this build write the replay fixture of a release: make replay-record VERSION=2
 	@$(NODE) test/simulation/stored-data/record.ts --version "$(VERSION)"
 
 ##@ Integration: real sockets, disks and processes
 
-integration: setup ## real sockets, real RocksDB, real processes
+integration: setup python-tools ## real sockets, real RocksDB, real processes
 	@INTEGRATION=core $(VITEST) --project 'integration*' $(ARGS)
 
 connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL engine, object stores, sign-on, webhooks, traces
 	@INTEGRATION=connectors $(VITEST) --project 'integration*' $(ARGS)
 
-integration-all: setup ## integration and connectors in one run, which takes less time than both
+integration-all: setup python-tools ## integration and connectors in one run, which takes less time than both
 	@INTEGRATION=all $(VITEST) --project 'integration*' $(ARGS)
 
 ##@ Compatibility: the original server, SDKs and standards

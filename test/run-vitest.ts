@@ -22,6 +22,7 @@ const VITEST = [join(ROOT, "node_modules/vitest/vitest.mjs"), "run"];
 /** The targets of make that the files of each folder need. */
 const NEEDS = {
   "test/integration/": ["build"],
+  "test/integration/upgrade/": ["python-tools"],
   "test/compat/": ["build"],
   "test/compat/import/": ["oracle"],
   "test/compat/kafka/": ["oracle"],
