@@ -96,7 +96,8 @@ export function judgeSetting(setting: Setting, others: OtherSettings): Verdict |
   // in the user's spelling.
   const key = row.impact === "refused" ? setting.key : setting.key.slice(0, name.length);
   const noEffect = `"${key}" has no effect`;
-  if (row.harmlessValues?.get(name)?.some((value) => isSameValue(setting.value, value))) {
+  const isListed = row.harmlessValues?.get(name)?.some((each) => isSameValue(setting.value, each));
+  if (isListed || row.isHarmless?.(setting.value, others.read)) {
     return { impact: "none", key, message: `${noEffect}: Stet does not read it` };
   }
   if (successor !== undefined && others.isSet(successor)) {

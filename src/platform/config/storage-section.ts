@@ -2,7 +2,7 @@ import { byteSize, decimal } from "./leaf.ts";
 
 /** Root-level keys for the memory of the key-value engine. */
 export const storageShape = {
-  "rocksdb-total-memory-size": byteSize({ min: 67_108_864 })
+  "rocksdb-total-memory-size": byteSize()
     .default(2_147_483_648)
     .describe("Memory of the storage engine."),
   "rocksdb-total-memtables-ratio": decimal({ min: 0.1, max: 1 })

@@ -3,6 +3,7 @@
  * unused ones of its own. `foreign-keys.ts` applies it. `test/tidy/configuration.test.ts` demands a
  * row in `docs/differences.md` for each key that is refused or changes behaviour.
  */
+import { DEFAULT_PORT_NUMBERS, parseBindAddress } from "./listener.ts";
 
 /**
  * The effect of ignoring a setting, and the node's reaction:
@@ -23,6 +24,8 @@ export interface UnsupportedSettings {
   readonly keys: string;
   /** Limits the row to some values of a key that is otherwise supported. */
   readonly only?: (value: unknown) => boolean;
+  /** True for a value that changes nothing, given the other settings. */
+  readonly isHarmless?: (value: unknown, read: (key: string) => unknown) => boolean;
   /** Says why the key has no effect. */
   readonly reason?: string;
   /** The part of the message that says how the node behaves, given that it ignores the setting. */
@@ -88,18 +91,21 @@ export const UNSUPPORTED_SETTINGS: readonly UnsupportedSettings[] = [
   {
     impact: "refused",
     keys: "meta.rest-address",
+    isHarmless: isAddressOf("admin"),
     successor: "admin.bind-address",
     risk: "the port would be open at another address",
   },
   {
     impact: "refused",
-    keys: "worker.ingress-grpc.bind-address",
+    keys: "worker.ingress.bind-address worker.ingress-grpc.bind-address",
+    isHarmless: isAddressOf("ingress"),
     successor: "ingress.bind-address",
     risk: "the port would be open at another address",
   },
   {
     impact: "refused",
     keys: "meta.proxy-uri worker.invoker.proxy-uri",
+    isHarmless: (value) => value === "",
     successor: "worker.invoker.http-proxy",
     risk: "requests to deployments would bypass the proxy",
   },
@@ -396,6 +402,25 @@ export const UNSUPPORTED_SETTINGS: readonly UnsupportedSettings[] = [
 
 function replaced(impact: Impact, successors: Record<string, string>): UnsupportedSettings[] {
   return Object.entries(successors).map(([keys, successor]) => ({ impact, keys, successor }));
+}
+
+/**
+ * Returns a test for the address that a port has by default, or by its `bind-ip` and `bind-port`.
+ * The test kits of the SDKs for Go and Java set the default addresses with former keys.
+ */
+function isAddressOf(section: "admin" | "ingress"): NonNullable<UnsupportedSettings["isHarmless"]> {
+  const usual = DEFAULT_PORT_NUMBERS[section];
+  const printAddress = (host: unknown, port: unknown) =>
+    `${host === "0.0.0.0" ? "::" : host} ${port}`;
+  return (value, read) => {
+    const given = parseBindAddress(String(value));
+    const host = read(`${section}.bind-ip`) ?? read("bind-ip") ?? "::";
+    const used = printAddress(host, read(`${section}.bind-port`) ?? usual);
+    return (
+      given !== undefined &&
+      [printAddress("::", usual), used].includes(printAddress(given.host, given.port))
+    );
+  };
 }
 
 /** Translates Restate's token bucket, such as `100/s` or `6000/min`, into a rule. */

@@ -102,3 +102,29 @@ test("a variable sets one entry of any table", () => {
     "identity-providers.company.roles",
   ]);
 });
+
+test.each([
+  'meta.rest-address = "0.0.0.0:9070"',
+  'meta.rest-address = "[::]:9070"',
+  'meta.rest-address = "127.0.0.1:9071"\nbind-ip = "127.0.0.1"\nadmin.bind-port = 9071',
+  'worker.ingress.bind-address = "0.0.0.0:8080"',
+  'worker.ingress.bind-address = "0.0.0.0:8081"\ningress.bind-port = 8081',
+  'worker.ingress-grpc.bind-address = "0.0.0.0:8080"',
+  'meta.proxy-uri = ""',
+  'worker.invoker.proxy-uri = ""',
+])("the former key in %j changes nothing, and is accepted", (file) => {
+  const others = file.split("\n").slice(1).join("\n");
+
+  expect(load(file).configuration).toEqual(load(others).configuration);
+  expect(load(file).notices.map(({ level }) => level)).toEqual(["info"]);
+});
+
+test.each([
+  ['meta.rest-address = "127.0.0.1:9070"', "admin.bind-address"],
+  ['meta.rest-address = "0.0.0.0:8080"', "admin.bind-address"],
+  ['meta.rest-address = "anywhere"', "admin.bind-address"],
+  ['worker.ingress.bind-address = "0.0.0.0:9090"', "ingress.bind-address"],
+  ['worker.invoker.proxy-uri = "http://proxy:3128"', "worker.invoker.http-proxy"],
+])("%s would change something, and is refused", (file, successor) => {
+  expect(() => load(file)).toThrow(`Set "${successor}" instead`);
+});
