@@ -2,6 +2,7 @@
  * The filter language for lists of invocations, shared by the console, the CLI and the server. This
  * folder is pure: it depends on neither SQL nor the console.
  */
+export { findBlankWordProblem } from "./blank-words.ts";
 export type {
   FilterCondition,
   FilterTerm,

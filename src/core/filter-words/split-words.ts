@@ -17,6 +17,8 @@ export interface FilterWord {
    * if it spells a state such as `failing`.
    */
   readonly isQuoted: boolean;
+  /** True if `values` leaves out an empty value, as in `a,,b`. */
+  readonly omitsValue: boolean;
 }
 
 /**
@@ -50,12 +52,14 @@ class WordReader {
     if (name !== undefined) this.#at += name.length + 1;
     const isQuoted = this.#text[this.#at] === '"';
     const values: TextPattern[] = [];
+    let omitsValue = false;
     do {
       const value = this.#value();
       if (value === undefined) return "open";
       if (value.parts.join("*") !== "" || isQuoted) values.push(value);
+      else omitsValue = true;
     } while (this.#take(","));
-    return { isNot, name: name?.toLowerCase(), values, isQuoted };
+    return { isNot, name: name?.toLowerCase(), values, isQuoted, omitsValue };
   }
 
   #take(character: string): boolean {

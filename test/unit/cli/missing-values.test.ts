@@ -53,6 +53,15 @@ test.each([
   });
 });
 
+test("an empty argument does not trim the logs of all partitions", async () => {
+  const answers = { "snapshots.create": () => ({ partitions: [] }) };
+
+  expect(await runWords(["snapshots", "create", "", "--trim-log"], { answers })).toEqual({
+    exitCode: 2,
+    noted: expect.stringContaining("is empty"),
+  });
+});
+
 test.each([
   ["PARTITION_UNAVAILABLE", 1],
   ["SERVICE_UNKNOWN", 0],

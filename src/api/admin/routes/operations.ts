@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { findAnsweredCalls } from "#core/api-types/answered-calls";
 import type { BulkOperationBody } from "#core/api-types/bulk";
-import { parseFilter } from "#core/filter-words/index";
+import { findBlankWordProblem, parseFilter } from "#core/filter-words/index";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -169,6 +169,8 @@ async function selectionOf(
   if (parsed.terms.length === 0) {
     throw invalidField("show", "it is empty; for all that have not ended, say unfinished");
   }
+  const blank = findBlankWordProblem(show ?? "");
+  if (blank !== undefined) throw invalidField("show", blank);
   return { kind: "show", show: show ?? "", terms: parsed.terms };
 }
 

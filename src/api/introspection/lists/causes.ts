@@ -259,6 +259,8 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
  * invocations.
  */
 function printError(problem: string): string {
+  // Bulk operations refuse a blank value.
+  if (problem.trim() === "") return `error:*${problem === "" ? "" : `"${problem}"`}`;
   const parts = problem.split(VARIABLE_PART_MARK).map((part) => printFilterWord(undefined, [part]));
   return `error:${parts.join("*")}`;
 }

@@ -1,6 +1,6 @@
 /** Finds the invocations that a command should change. */
 import { urlPath } from "#base/url-path";
-import { parseFilter } from "#core/filter-words/index";
+import { findBlankWordProblem, parseFilter } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
@@ -32,13 +32,15 @@ export interface SelectedInvocation {
 
 const ID = /^inv_\w+$/;
 const PAGE_MAX = 500;
+const ALL_EMPTY = "The arguments are empty: for all that have not ended, say unfinished";
 
 /**
  * Decides whether the arguments are filter words or a query in the syntax of Restate's CLI.
  * @throws OperatorError
  */
 export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<InvocationSelection> {
-  const { parameters: words, client } = run;
+  const { client } = run;
+  const words = withoutBlankArguments(run.parameters);
   const scope = scopeChoiceOf(run);
   const byWords = (show: string): InvocationSelection => ({
     kind: "words",
@@ -55,11 +57,24 @@ export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<Inv
   const isState = term?.field === "state" && !hasWords && (await isNoService(first, client));
   if (!hasWords && !isState) return { kind: "query", query: first, scope };
   if (!parsed.ok) throw usageError(parsed.problem);
-  // Refuse empty arguments: an unset variable in a script would select all invocations.
-  if (term === undefined) {
-    throw usageError("The arguments are empty: for all that have not ended, say unfinished");
-  }
+  if (term === undefined) throw usageError(ALL_EMPTY);
+  const blank = findBlankWordProblem(joinFilterWords(words));
+  if (blank !== undefined) throw usageError(blank);
   return byWords(joinFilterWords(words));
+}
+
+/**
+ * Drops blank arguments from a list of ids, where they select nothing.
+ * @throws OperatorError for a blank argument among other words, which was meant to narrow them
+ */
+function withoutBlankArguments(words: readonly string[]): readonly string[] {
+  const filled = words.filter((word) => word.trim() !== "");
+  if (filled.every((word) => /^[\s,]*$/.test(word))) throw usageError(ALL_EMPTY);
+  if (filled.length === words.length || filled.every((word) => ID.test(word))) return filled;
+  const position = words.findIndex((word) => word.trim() === "") + 1;
+  throw usageError(
+    `Argument ${position} is empty, perhaps from an unset variable. Fill it in, or remove it`,
+  );
 }
 
 function within(show: string, scope: ScopeChoice): string {

@@ -7,7 +7,7 @@ import {
   withAction,
   withRequestTimeout,
 } from "../../command.ts";
-import { OperatorError } from "../operator-error.ts";
+import { OperatorError, usageError } from "../operator-error.ts";
 import { parseCount, parsePartitionIds } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
 import { commandWithPartitionIds } from "./partitions.ts";
@@ -37,6 +37,10 @@ function createCommand(): Command {
   return withAction<{ readonly minLsn?: string; readonly trimLog?: true }>(command, async (run) => {
     const { minLsn, trimLog } = run.options;
     const minIndex = minLsn && parseCount(minLsn, { min: 0, name: "index" });
+    // Without ids, the command acts on all partitions. An unset variable must not trim their logs.
+    if (trimLog && run.parameters.length > 0 && parsePartitionIds(run.parameters).length === 0) {
+      throw usageError("The argument is empty: name partitions, or leave it out for all");
+    }
     await callStore(run, "snapshots.create", { minIndex, trimLog });
   });
 }
