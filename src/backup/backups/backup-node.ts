@@ -9,8 +9,8 @@ import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import { BackupController, type BackupRequest, backupNameAt } from "./backup-controller.ts";
 import { isoTime } from "./backup-format.ts";
 import { type BackupNodeContext, makesAutomaticBackups } from "./backup-host.ts";
-import { readCatalog } from "./catalog.ts";
 import { clusterBackupFolder, readFolderOwner, readFolderRegistry } from "./folder-registry.ts";
+import { inspectBackupFolder } from "./inspect-folder.ts";
 import { PartitionLeaderRpc } from "./leader-call.ts";
 import { ReplicaMoveGate } from "./move-gate.ts";
 import { PartitionBackupWorker } from "./partition-work.ts";
@@ -305,16 +305,17 @@ export class BackupNode {
 }
 
 async function listKept({ root, store, origin, cluster }: BackupNodeContext): Promise<BackupList> {
-  const { catalog = { ...origin, backups: [] } } = await readCatalog(store);
   const { registry } = await readFolderRegistry(cluster.metadata);
   const inherited: BackupList[] = [];
   for (const fingerprint of new Set(registry.inherited?.map((each) => each.fingerprint))) {
     const store = clusterBackupFolder(root, fingerprint);
-    const [{ owner }, { catalog }] = [await readFolderOwner(store), await readCatalog(store)];
-    if (catalog === undefined || owner?.clusterFingerprint !== origin.clusterFingerprint) continue;
-    inherited.push(await listBackupsInFolder({ store, catalog }));
+    const { owner } = await readFolderOwner(store);
+    const folder = await inspectBackupFolder(store, { ...origin, clusterFingerprint: fingerprint });
+    if (folder === undefined || owner?.clusterFingerprint !== origin.clusterFingerprint) continue;
+    inherited.push(await listBackupsInFolder(folder));
   }
-  const own = await listBackupsInFolder({ store, catalog });
+  const empty = { store, catalog: { ...origin, backups: [] }, damage: [] };
+  const own = await listBackupsInFolder((await inspectBackupFolder(store, origin)) ?? empty);
   return inherited.length === 0 ? own : { ...own, inherited };
 }
 

@@ -9,6 +9,7 @@ import {
   type BackupCatalog,
   type BackupManifest,
   type BackupOrigin,
+  backupDamagedError,
   CATALOG_KEY,
   catalogSchema,
   decodeBackupFile,
@@ -26,17 +27,24 @@ interface StoredCatalog {
   /** Undefined if the folder has neither an intact catalog nor a manifest. */
   readonly catalog: BackupCatalog | undefined;
   readonly version: string | undefined;
+  /** The reason why the stored catalog cannot be used, if it cannot. */
+  readonly problem?: string;
 }
 
-/** Reads the catalog. A damaged or missing catalog is rebuilt from the manifests. */
+/**
+ * Reads the catalog. A damaged or missing catalog is rebuilt from the intact manifests, so it may
+ * lack backups: `inspectBackupFolder` finds those.
+ */
 export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
   const object = await getBackupObject(store, CATALOG_KEY);
   const version = object?.version;
+  let problem = backupDamagedError(CATALOG_KEY, "it is missing").message;
   try {
     if (object)
       return { catalog: decodeBackupFile(object.bytes, CATALOG_KEY, catalogSchema), version };
   } catch (error) {
     if (!hasCode(error, "BACKUP_DAMAGED")) throw error;
+    problem = error.message;
   }
   let catalog: BackupCatalog | undefined;
   for (const { key } of await store.list(`${MANIFESTS_FOLDER}/`)) {
@@ -46,7 +54,7 @@ export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
     const backups = [...(catalog?.backups ?? []), { id, summary, log, isRepair }];
     catalog = { clusterName, clusterFingerprint, lastId: id, backups, removing: [] };
   }
-  return { catalog, version };
+  return { catalog, version, problem };
 }
 
 /** Reads a manifest. Returns undefined if it is damaged or missing. */

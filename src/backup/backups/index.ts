@@ -7,5 +7,11 @@ export { clusterSeedFromBackup } from "./backup-seed.ts";
 export { checkBackupsHaveDocument, findFoldersWithKeys } from "./check-copies.ts";
 export { clusterBackupFolder, initialFolderRegistry } from "./folder-registry.ts";
 export { ENCRYPTION_KEYS_DOCUMENT, readKeysFile } from "./newest-documents.ts";
-export { chooseRestorePoint, listBackups, type RestorePoint } from "./restore-point.ts";
+export {
+  type ChosenRestorePoint,
+  chooseRestorePoint,
+  listBackups,
+  type RestorePoint,
+  searchRestorePoint,
+} from "./restore-point.ts";
 export { verifyRestorePoint } from "./verify.ts";

@@ -8,9 +8,7 @@ import { ServerError } from "#core/errors/index";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
-  type BackupCatalog,
   type BackupManifest,
-  type BackupOrigin,
   backupTooNewError,
   type CatalogEntry,
   CLUSTERS_FOLDER,
@@ -19,20 +17,14 @@ import {
   manifestSchema,
   readBackupFile,
 } from "./backup-format.ts";
-import { readCatalog } from "./catalog.ts";
 import { clusterBackupFolder, readFolderOwner } from "./folder-registry.ts";
+import { type BackupDamage, type BackupFolder, inspectBackupFolder } from "./inspect-folder.ts";
 import {
   type ArchivedCut,
   addReadableTimeToError,
   findArchiveChainEnd,
   findArchivedCutAt,
 } from "./log-chain.ts";
-
-/** The folder of one cluster. */
-interface BackupFolder {
-  readonly store: ObjectStore;
-  readonly catalog: BackupOrigin & Pick<BackupCatalog, "backups">;
-}
 
 /** Selects what to restore. Without a name and a time, it selects the newest moment. */
 export interface RestoreSelector {
@@ -60,6 +52,11 @@ export interface RestorePoint {
   readonly formerOrigin?: string | undefined;
 }
 
+/** A restore point, with the damage that the search for it has passed. */
+export interface ChosenRestorePoint extends RestorePoint {
+  readonly damage: readonly BackupDamage[];
+}
+
 /**
  * Cuts are about a second apart, so a requested moment up to this long after the last cut resolves
  * to that cut.
@@ -79,7 +76,8 @@ export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
   return Promise.all((await findFolders(root)).map(listBackupsInFolder));
 }
 
-export async function listBackupsInFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
+export async function listBackupsInFolder(folder: BackupFolder): Promise<BackupList> {
+  const { store, catalog } = folder;
   const windows: RestoreWindow[] = [];
   for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
     const end = chain === undefined ? chain : await findArchiveChainEnd(store, chain);
@@ -88,26 +86,55 @@ export async function listBackupsInFolder({ store, catalog }: BackupFolder): Pro
   }
   const { clusterName, clusterFingerprint } = catalog;
   const backups = catalog.backups.map(({ summary }) => summary);
-  return { location: store.location, clusterName, clusterFingerprint, backups, windows };
+  const damage = folder.damage.length > 0 && { damage: folder.damage.map(({ text }) => text) };
+  return { location: store.location, clusterName, clusterFingerprint, backups, windows, ...damage };
 }
 
 /**
- * Chooses the backup, and the cut in the log archive, that match the selector.
+ * Chooses the backup, and the cut in the log archive, that match the selector. If damage leaves
+ * only an older state than the selector means, it refuses: the operator has to name that backup.
  * @throws ServerError `BACKUP_NOT_FOUND`, `BACKUP_AMBIGUOUS`, `BACKUP_DAMAGED`, `BACKUP_TOO_NEW`,
  *   or the store's error
  */
 export async function chooseRestorePoint(
   root: ObjectStore,
   selector: RestoreSelector,
-): Promise<RestorePoint> {
+): Promise<ChosenRestorePoint> {
+  const { point, damage, folders } = await searchRestorePoint(root, selector);
+  const isNewest = (selector.name ?? "latest") === "latest" && selector.atMs === undefined;
+  const lost = damage.filter(({ timeMs = 0 }) => timeMs > (point?.timeMs ?? 0));
+  if (point !== undefined && (!isNewest || lost.length === 0)) return { ...point, damage };
+  const cause = point === undefined ? (lost[0] ?? damage[0]) : lost[0];
+  const lists = () => Promise.all(folders.map(withoutDamaged).map(listBackupsInFolder));
+  const remedy = point ? adviseOnOlder(point) : describeChoices(root, await lists(), selector);
+  if (cause === undefined) throw new ServerError("BACKUP_NOT_FOUND", remedy);
+  const texts = damage.slice(0, NAMED_MAX).map(({ text }) => text);
+  throw new ServerError("BACKUP_DAMAGED", [...texts, remedy].join(". "), {
+    details: { key: cause.key },
+  });
+}
+
+function adviseOnOlder({ manifest, target, timeMs }: RestorePoint): string {
+  const time = isoTime(timeMs);
+  const [moment, setting] = target ? [` and the moment ${time}`, " and restore-at"] : ["", ""];
+  return (
+    `The newest state that is left is of ${time}. To accept the loss of everything after it, name ` +
+    `the backup "${manifest.summary.name}"${moment}: in the command, or in ` +
+    `worker.snapshots.restore-backup${setting}`
+  );
+}
+
+/**
+ * Finds the best restore point that the damage has left, however old it is.
+ * @throws ServerError as `chooseRestorePoint` does, except `BACKUP_NOT_FOUND`
+ */
+export async function searchRestorePoint(root: ObjectStore, selector: RestoreSelector) {
   const all = await Promise.all((await findFolders(root)).map(withOwner));
   const folders = all.filter(({ heir }) => heir === (selector.heir ?? heir));
-  const byHeir = Map.groupBy(folders, ({ heir }) => heir).values();
+  const byHeir = Map.groupBy(folders.map(withoutDamaged), ({ heir }) => heir).values();
   const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, selector)))).flat();
-  const [point] = points;
-  if (point === undefined)
-    throw notFound(root, await Promise.all(folders.map(listBackupsInFolder)), selector);
-  if (points.length === 1) return point;
+  const damage = folders.flatMap((folder) => folder.damage);
+  if (points.length <= 1) return { point: points.at(0), damage, folders };
   const choices = points.map(({ store, manifest, timeMs }) => {
     return `"${store.location}" (cluster "${manifest.clusterName}", as of ${isoTime(timeMs)})`;
   });
@@ -116,6 +143,12 @@ export async function chooseRestorePoint(
     `${points.length} clusters have such a backup in ${root.location}. Restore from one of ` +
       choices.join(", "),
   );
+}
+
+function withoutDamaged<T extends BackupFolder>(folder: T): T {
+  const keys = new Set(folder.damage.map(({ key }) => key));
+  const backups = folder.catalog.backups.filter(({ id }) => !keys.has(manifestKey(id)));
+  return { ...folder, catalog: { ...folder.catalog, backups } };
 }
 
 async function withOwner(folder: BackupFolder) {
@@ -145,15 +178,14 @@ async function findAmongHeirs(
 }
 
 async function findFolders(root: ObjectStore): Promise<BackupFolder[]> {
-  const read = async (store: ObjectStore) => {
-    const { catalog } = await readCatalog(store);
-    return catalog === undefined ? [] : [{ store, catalog }];
-  };
-  const own = await read(root);
-  if (own.length > 0) return own;
+  const read = (store: ObjectStore, clusterFingerprint: string) =>
+    inspectBackupFolder(store, { clusterName: "", clusterFingerprint });
+  const own = await read(root, "");
+  if (own !== undefined && own.catalog.clusterFingerprint !== "") return [own];
+  // A destination may hold another program's `catalog.json`, which must not hide the clusters.
   const names = await root.listFolders(CLUSTERS_FOLDER);
-  const stores = names.map((name) => clusterBackupFolder(root, name));
-  return (await Promise.all(stores.map(read))).flat();
+  const below = await Promise.all(names.map((name) => read(clusterBackupFolder(root, name), name)));
+  return (names.length > 0 ? below : [own]).filter((folder) => folder !== undefined);
 }
 
 async function findPoint(
@@ -206,15 +238,14 @@ async function pointFrom(
   return atMs === undefined ? point : undefined;
 }
 
-function notFound(
+function describeChoices(
   root: ObjectStore,
   lists: readonly BackupList[],
   selector: RestoreSelector,
-): ServerError {
+): string {
   const backups = lists.flatMap((list) => list.backups);
-  if (backups.length === 0) {
-    return new ServerError("BACKUP_NOT_FOUND", `There is no backup in ${root.location}`);
-  }
+  const usable = lists.some(({ damage }) => damage) ? "usable " : "";
+  if (backups.length === 0) return `There is no ${usable}backup in ${root.location}`;
   const { name = "latest", atMs } = selector;
   const named = name === "latest" ? "" : ` named "${name}"`;
   const reaching = atMs === undefined ? "" : ` that reaches ${isoTime(atMs)}`;
@@ -223,10 +254,9 @@ function notFound(
   const names = nearest.slice(0, NAMED_MAX).map(({ name, time }) => `"${name}" (${time})`);
   const windows = lists.flatMap((list) => list.windows).slice(-NAMED_MAX);
   const periods = windows.map(({ from, until }) => `, or any moment from ${from} to ${until}`);
-  return new ServerError(
-    "BACKUP_NOT_FOUND",
-    `There is no backup${named}${reaching} in ${root.location}. You can restore ` +
-      `${names.join(", ")}${periods.join("")}`,
+  return (
+    `There is no ${usable}backup${named}${reaching} in ${root.location}. You can restore ` +
+    `${names.join(", ")}${periods.join("")}`
   );
 }
 

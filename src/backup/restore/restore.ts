@@ -1,10 +1,11 @@
 /** Finds the backup or the snapshots from which this node creates a new cluster. */
 import { join } from "node:path";
 import {
+  type ChosenRestorePoint,
   chooseRestorePoint,
   clusterSeedFromBackup,
   initialFolderRegistry,
-  type RestorePoint,
+  searchRestorePoint,
 } from "#backup/backups/index";
 import { applyOptionsForPartition } from "#backup/resize/transfer";
 import {
@@ -97,15 +98,20 @@ export class NodeRestore implements RestoreDataSource {
 
   /** The latest backup, unless there is none, or the snapshots are newer. */
   async #newerBackup(backups: ObjectStore, snapshots: ObjectStore) {
-    const point = await chooseRestorePoint(backups, {}).catch((error: unknown) => {
-      if (hasCode(error, "BACKUP_NOT_FOUND")) return undefined;
+    const search = await searchRestorePoint(backups, {}).catch((error: unknown) => {
       // If the store denies the search for backups and no backup destination is configured, restore
       // the snapshots. Unlike backups, they need no permission to list objects.
       const isSetUp = this.#options.configuration.backup.destination !== undefined;
       if (hasCode(error, "OBJECT_STORE_REFUSED") && !isSetUp) return undefined;
       throw error;
     });
-    if (point === undefined) return undefined;
+    const { point, damage = [] } = search ?? {};
+    if (point === undefined) {
+      this.#warnOf(damage);
+      return undefined;
+    }
+    // The snapshots have to be newer than a damaged backup, too. Otherwise the operator decides.
+    const newestMs = Math.max(point.timeMs, ...damage.map(({ timeMs = 0 }) => timeMs));
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
       const found = await findLatestSnapshot(snapshots, partitionId).catch((error: unknown) => {
         // Only warn if the snapshots cannot be read, so that a backup can be restored while their
@@ -114,8 +120,11 @@ export class NodeRestore implements RestoreDataSource {
         return undefined;
       });
       const isOwn = found?.latest.cluster_fingerprint === point.manifest.clusterFingerprint;
-      if (!isOwn || Date.parse(found.latest.created_at) <= point.timeMs) return point;
+      if (!isOwn || Date.parse(found.latest.created_at) <= newestMs) {
+        return damage.length === 0 ? { ...point, damage } : chooseRestorePoint(backups, {});
+      }
     }
+    this.#warnOf(damage);
     this.#options.logger.warn(
       "Restoring snapshots, which are newer than the last backup, and not of one moment. For the " +
         'backup, set worker.snapshots.restore-backup = "latest"',
@@ -123,7 +132,14 @@ export class NodeRestore implements RestoreDataSource {
     return undefined;
   }
 
-  async #fromBackup(point: RestorePoint): Promise<ClusterSeedData> {
+  #warnOf(damage: ChosenRestorePoint["damage"]): void {
+    for (const { text: reason } of damage) {
+      this.#options.logger.warn("A file of the backups is damaged", { reason });
+    }
+  }
+
+  async #fromBackup(point: ChosenRestorePoint): Promise<ClusterSeedData> {
+    this.#warnOf(point.damage);
     const { configuration, clock, logger } = this.#options;
     const { restore, restoreFrom } = configuration.snapshots;
     const { clusterName } = point.manifest;

@@ -4,6 +4,7 @@ import { hasCode, ServerError } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   findLatestSnapshot,
+  listUnreadableSnapshots,
   readSnapshotMetadata,
   rebuildLatestByListing,
 } from "./read-snapshots.ts";
@@ -46,6 +47,8 @@ interface RefusedSnapshot {
 export class SnapshotChooser {
   readonly #options: SnapshotChooserOptions;
   readonly #refused = new Map<string, RefusedSnapshot>();
+  /** True if `latest.json` is unusable, so that snapshots are known only by their metadata. */
+  #isListed = false;
 
   constructor(options: SnapshotChooserOptions) {
     this.#options = options;
@@ -65,7 +68,8 @@ export class SnapshotChooser {
       try {
         const metadata = await readSnapshotMetadata(store, { partition_id: partitionId, ...entry });
         check(metadata);
-        return { entry, metadata, passedOver: this.#reportSkipped(entry) };
+        const unlisted = this.#isListed ? await listUnreadableSnapshots(store, metadata) : [];
+        return { entry, metadata, passedOver: this.#reportSkipped(entry, unlisted) };
       } catch (error) {
         if (!this.refuse(entry, error)) throw error;
       }
@@ -84,6 +88,7 @@ export class SnapshotChooser {
     const untriedIn = (latest: LatestSnapshot | undefined) =>
       latest?.retained_snapshots.find((entry) => !this.#refused.has(keyOf(entry)));
     const found = await findLatestSnapshot(store, partitionId, isWanted);
+    this.#isListed = found?.damage !== undefined;
     if (found?.damage !== undefined && this.#refused.size === 0) {
       const { damage: reason } = found;
       logger.warn("The snapshots of a partition are looked for one by one", {
@@ -98,7 +103,7 @@ export class SnapshotChooser {
     return untriedIn(await rebuildLatestByListing(store, partitionId, isWanted));
   }
 
-  #reportSkipped(entry: RetainedSnapshot): readonly string[] {
+  #reportSkipped(entry: RetainedSnapshot, unlisted: readonly string[]): readonly string[] {
     const { partitionId, nowMs, logger } = this.#options;
     const refused = [...this.#refused.values()];
     const passedOver = refused
@@ -107,7 +112,8 @@ export class SnapshotChooser {
       )
       .map(({ entry: { snapshot_id: id, created_at: createdAt }, error }) => {
         return `${id} of ${createdAt}: ${error.message}`;
-      });
+      })
+      .concat(unlisted);
     const fields = { partition: partitionId, snapshot: entry.snapshot_id };
     if (passedOver.length > 0) {
       logger.warn("An older snapshot is restored, since a newer one cannot be used", {

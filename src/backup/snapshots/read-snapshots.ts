@@ -147,6 +147,24 @@ export async function readSnapshotMetadata(
   return metadata;
 }
 
+/** Describes the snapshots after a given one that have no usable metadata. */
+export async function listUnreadableSnapshots(
+  store: ObjectStore,
+  { partition_id: partitionId, min_applied_lsn: after }: SnapshotMetadata,
+): Promise<string[]> {
+  const objects = await store.list(`${partitionId}/lsn_`);
+  const found: string[] = [];
+  for (const path of new Set(objects.map(({ key }) => key.split("/")[1] ?? ""))) {
+    if ((logIndexOfSnapshotFolder(path) ?? after) <= after) continue;
+    const metadata = await readSnapshotMetadataIfIntact(
+      store,
+      `${partitionId}/${path}/metadata.json`,
+    );
+    if (metadata === undefined) found.push(`${path}: its metadata is damaged or missing`);
+  }
+  return found;
+}
+
 /** Reads the image of a snapshot; see `readImageParts`. */
 export function readSnapshotImage(
   store: ObjectStore,

@@ -7,6 +7,7 @@ import { hostname } from "node:os";
 import { pathToFileURL } from "node:url";
 import { systemScheduler } from "#async/timers";
 import {
+  type ChosenRestorePoint,
   chooseRestorePoint,
   ENCRYPTION_KEYS_DOCUMENT,
   type RestorePoint,
@@ -25,7 +26,7 @@ import type { CommandRun } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import type { BackupSourceOptions, RestorePointOptions } from "./backup-options.ts";
 import { callBackupService } from "./call-backup-service.ts";
-import { currentTimeAndZone, formatPointInTime, parsePointInTime } from "./point-in-time.ts";
+import { currentTimeAndZone, parsePointInTime, withLocalTimes } from "./point-in-time.ts";
 import type { NodeConfigOverrides } from "./restored-settings.ts";
 
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";
@@ -35,8 +36,6 @@ export { listBackups, verifyRestorePoint } from "#backup/backups/index";
  * need them, and their environment variables may be set for the CLI's own certificate.
  */
 const TLS_KEYS = /^(tls\.|join-token$|admin\.certificate-roles)/;
-
-const ISO_TIMES = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
 
 /**
  * Loads the configuration from the file and the environment, as a node with these settings would.
@@ -122,8 +121,7 @@ export async function withBackupStore<T>(
  */
 function rewordForCommand(error: unknown): unknown {
   if (!(error instanceof ServerError)) return error;
-  const { zone } = currentTimeAndZone();
-  const message = error.message.replace(ISO_TIMES, (time) => formatPointInTime(time, zone));
+  const message = withLocalTimes(error.message, currentTimeAndZone());
   const isOfStore = error.code.startsWith("OBJECT_STORE_");
   const advice = "Check the place, the network to it, and the credentials";
   return new OperatorError(error.code, message, { cause: error, ...(isOfStore && { advice }) });
@@ -132,7 +130,7 @@ function rewordForCommand(error: unknown): unknown {
 /** Finds the backup and the point in time that the arguments select, and passes them to `use`. */
 export async function withRestorePoint<T>(
   run: CommandRun<RestorePointOptions>,
-  use: (origin: RestoredBackup, point: RestorePoint) => Promise<T>,
+  use: (origin: RestoredBackup, point: ChosenRestorePoint) => Promise<T>,
 ): Promise<T> {
   const [name] = run.parameters;
   const { at } = run.options;
@@ -145,6 +143,9 @@ export async function withRestorePoint<T>(
     const point = await chooseRestorePoint(root, { name, atMs, heir });
     const { store, manifest, timeMs } = point;
     const time = new Date(timeMs).toISOString();
+    for (const { text } of point.damage) {
+      run.terminal.note(`Warning: ${withLocalTimes(text, currentTimeAndZone())}`);
+    }
     return await use({ location: store.location, name: manifest.summary.name, time }, point);
   });
 }

@@ -9,13 +9,17 @@ import type {
 } from "#core/api-types/backups";
 import { formatRoundedDuration } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
-import { type CurrentTimeAndZone, formatPointInTime } from "./point-in-time.ts";
+import { type CurrentTimeAndZone, formatPointInTime, withLocalTimes } from "./point-in-time.ts";
 
 /** Describes the backups of one cluster, and the points in time that can be restored. */
-export function describeBackupList(list: BackupList, { zone }: CurrentTimeAndZone): string {
-  const { clusterName, location, backups, windows } = list;
+export function describeBackupList(list: BackupList, present: CurrentTimeAndZone): string {
+  const { clusterName, location, backups, windows, damage = [] } = list;
+  const { zone } = present;
+  const warnings = damage.map((text) => `Warning: ${withLocalTimes(text, present)}`).join("\n");
   const title = `Cluster "${clusterName}", at ${location}`;
-  if (backups.length === 0) return `${title}\n\nNo backups yet: "stet backup create" makes one.`;
+  if (backups.length === 0) {
+    return `${title}\n\n${warnings || 'No backups yet: "stet backup create" makes one.'}`;
+  }
   const table = renderTable(
     ["NAME", "TIME", "SIZE", "WRITTEN", "TOOK", "PARTITIONS", "BUILD", "FORMAT"],
     backups.map((backup) => [
@@ -35,11 +39,12 @@ export function describeBackupList(list: BackupList, { zone }: CurrentTimeAndZon
       ({ from, until }) =>
         `  from ${formatPointInTime(from, zone)} to ${formatPointInTime(until, zone)}`,
     );
+  const each = `A restore can go to each of these backups${warnings && " that is not damaged"}`;
   const moments =
     spans.length === 0
-      ? "A restore can go to each of these backups; the log between them is not archived."
-      : ["A restore can go to each of these backups, and to any moment", ...spans].join("\n");
-  return [title, table, moments].join("\n\n");
+      ? `${each}; the log between them is not archived.`
+      : [`${each}, and to any moment`, ...spans].join("\n");
+  return [title, table, moments, warnings].filter(Boolean).join("\n\n");
 }
 
 /** Returns the lines about backups in a cluster's status. */

@@ -121,3 +121,9 @@ function offsetAt(atMs: number, timeZone: string): string {
 function offsetMsOf(offset: string): number {
   return -Date.parse(`1970-01-01T00:00:00${offset}`);
 }
+
+/** Rewrites the times in a server's message for the operator's zone. */
+export function withLocalTimes(text: string, { zone }: CurrentTimeAndZone): string {
+  const times = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
+  return text.replace(times, (time) => formatPointInTime(time, zone));
+}

@@ -18,7 +18,10 @@ const REMARKS = `
 Reads everything that a restore would read, and compares the checksums; it writes nothing there.
 If the backup is encrypted, it opens its keys with the master key of the configuration.
 The node of --start runs nothing, listens on free ports of 127.0.0.1, and keeps its data below
-TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.`;
+TMPDIR until the command ends. Exit code 1 if the backup cannot be restored, or if you
+name neither a backup nor a moment and the newest backup is damaged.`;
+
+const REPAIR = 'If the cluster still works, run "stet backup create --full".';
 
 export function verifyBackupCommand(): Command {
   const command = commandWithRestorePoint("verify", "read a backup completely, and check it")
@@ -29,7 +32,7 @@ export function verifyBackupCommand(): Command {
       "./backup-source.ts"
     );
     const show = createProgressPrinter(run);
-    const { origin, read, untriedMasterKey } = await withRestorePoint(
+    const { origin, read, untriedMasterKey, damage, isNewerDamaged } = await withRestorePoint(
       run,
       async (chosen, point) => {
         run.show(`Verifying ${describeRestoredBackup(chosen, currentTimeAndZone())}`);
@@ -37,20 +40,32 @@ export function verifyBackupCommand(): Command {
         const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
           show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
         );
-        return { origin: chosen, untriedMasterKey, read: await reading.finally(() => show("")) };
+        const baseMs = point.manifest.cut.timeMs;
+        return {
+          origin: chosen,
+          untriedMasterKey,
+          read: await reading.finally(() => show("")),
+          damage: point.damage.length === 0 ? undefined : point.damage.map(({ text }) => text),
+          isNewerDamaged: point.damage.some(({ timeMs = 0 }) => timeMs > baseMs),
+        };
       },
     );
     const { bytes, parts, rows, records } = read;
     run.show(`Read ${formatSize(bytes)}: ${parts} parts, ${rows} rows, ${records} log records`);
     const contents = run.options.start ? await startAndCount(run, origin) : undefined;
+    const restorable = damage
+      ? `This backup can be restored, but other files there are damaged. ${REPAIR}`
+      : "The backup is intact.";
     const verdict =
       untriedMasterKey === undefined
-        ? "The backup is intact."
+        ? restorable
         : `The checksums are right. A restore needs the master key ${untriedMasterKey}, which ` +
           "was not tried: give --config-file with encryption.master-key-file.";
-    run.report({ ...origin, ...read, contents, untriedMasterKey }, () =>
+    run.report({ ...origin, ...read, contents, untriedMasterKey, damage }, () =>
       [...(contents ? [`\n${describeRestoredContents(contents)}\n`] : []), verdict].join("\n"),
     );
+    const [name = "latest"] = run.parameters;
+    return isNewerDamaged && name === "latest" && run.options.at === undefined ? 1 : 0;
   });
 }
 

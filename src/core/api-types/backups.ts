@@ -32,6 +32,8 @@ export interface BackupList {
   /** The backups, oldest first. `windows` is sorted the same way. */
   readonly backups: readonly BackupSummary[];
   readonly windows: readonly RestoreWindow[];
+  /** Describes a damaged catalog, and damaged manifests of the newest backups. Missing if none. */
+  readonly damage?: readonly string[] | undefined;
   /**
    * The backups of earlier clusters that this cluster has replaced after a restore. Missing if the
    * list was read from the backup folder rather than requested from the cluster.

@@ -1,12 +1,14 @@
 // The commands for backups, as processes, beside a production node that works all the time.
 import { randomBytes } from "node:crypto";
 import {
+  cpSync,
   existsSync,
   globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
   rmSync,
+  truncateSync,
   watch,
   writeFileSync,
 } from "node:fs";
@@ -212,6 +214,38 @@ test("a restore that replaces a cluster says how many copies the new one keeps",
 
   expect(usual.output).toContain("Replication: {node: 1}, whatever the old cluster had");
   expect(chosen.output).toContain("Replication: {node: 2}\n");
+});
+
+test("verify, list and restore say that the catalog and the newest backup are damaged", async () => {
+  await stet("backup", "create", "--name", "newest");
+  const copy = join(folder, "copy");
+  await production.end();
+  cpSync(store, copy, { recursive: true, filter: (path) => !path.endsWith("/log") });
+  const damage = (pattern: string) =>
+    truncateSync(
+      globSync(join(copy, "backups/*", pattern))
+        .sort()
+        .at(-1) ?? "",
+      90,
+    );
+  const run = (...words: string[]) => stet("backup", ...words, "--from", copy);
+
+  damage("catalog.json");
+  const withoutCatalog = await run("verify");
+  damage("manifests/*");
+
+  const outcome = (exitCode: number, text: RegExp) => ({
+    exitCode,
+    output: expect.stringMatching(text),
+  });
+  expect(withoutCatalog).toEqual(outcome(0, /catalog\.json" cannot be used/));
+  expect(withoutCatalog.output).not.toContain("intact");
+  const refused = outcome(1, /manifests.* cannot be used.*name the backup "one"/s);
+  expect(await run("verify")).toEqual(refused);
+  expect(await run("restore", "--dry-run")).toEqual(refused);
+  expect(await run("list")).toEqual(outcome(0, /Warning: .*manifests.* cannot be used/));
+  expect(await run("restore", "one", "--dry-run")).toEqual(outcome(0, /Warning: .*manifests/));
+  expect(await run("verify", "one")).toEqual(outcome(0, /Warning: .*manifests/));
 });
 
 test("without a cluster, verify finds a damaged part, and a restore leaves no folder", async () => {

@@ -2,7 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { encodeBackupFile, manifestKey, segmentKey } from "#backup/backups/backup-format";
+import {
+  CATALOG_KEY,
+  encodeBackupFile,
+  manifestKey,
+  segmentKey,
+} from "#backup/backups/backup-format";
 import { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import { ByteWriter } from "#base/byte-writer";
@@ -39,6 +44,8 @@ async function storeWithLongArchive(): Promise<MemoryStore> {
   const parts = [inline(first), inline(new Uint8Array(ARCHIVED_BYTES - first.length))];
   const segment = { format: 4, hasKeys: false, after: [1, 1], cuts: [cutAt(2)] };
   await store.put(manifestKey(1), encodeBackupFile(manifest));
+  const catalog = { ...manifest, lastId: 1, backups: [manifest], removing: [] };
+  await store.put(CATALOG_KEY, encodeBackupFile(catalog));
   await store.put(segmentKey(log), encodeBackupFile({ ...segment, records: [parts, parts] }));
   return store;
 }

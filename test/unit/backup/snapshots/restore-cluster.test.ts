@@ -196,6 +196,18 @@ test.each([
   expect(await restoredIndex()).toBe(2);
 });
 
+test.each<[string, (key: string) => unknown]>([
+  ["damaged", (key) => store.damage(key, 0)],
+  ["missing", (key) => store.objects.delete(key)],
+])("a newer snapshot is named if both the list and its metadata are %s", async (_, breakIt) => {
+  await write(1);
+  breakIt(`${await write(2)}/metadata.json`);
+  breakIt("0/latest.json");
+
+  expect(await restoredIndex()).toBe(1);
+  expect(warnings.at(-1)?.[1]).toMatchObject({ unusable: [expect.stringContaining("snap_0202")] });
+});
+
 test("when none can be read, the error says what is wrong with each", async () => {
   for (const index of [1, 2]) store.damage(`${await write(index)}/image-00000.bin`, 1);
 
