@@ -44,6 +44,12 @@ export interface FlowRule extends Partial<PartialRuleLimits> {
   /** The name of the rule set whose file declares this rule. */
   readonly set?: string | undefined;
   readonly description?: string | undefined;
+  /**
+   * The units that permits use under this rule, if its author says that permits use it. Only the
+   * warnings about unmatched limits read it. Earlier versions ignore it and keep it, so it needs no
+   * format.
+   */
+  readonly permitUnits?: readonly string[] | undefined;
   /** A disabled rule stays stored, but is not applied. */
   readonly disabled: boolean;
   readonly version: number;
@@ -65,7 +71,9 @@ export interface RuleDocument {
 /** The fields of a rule that its author sets. */
 type RuleContent = Required<Omit<FlowRule, "version" | "lastModifiedMs">>;
 
-export interface RuleWrite extends Omit<RuleContent, "flow" | "set" | "written"> {
+export interface RuleWrite extends Omit<RuleContent, "flow" | "set" | "written" | "permitUnits"> {
+  /** If omitted, the rule keeps its current list. Null removes the list. */
+  readonly permitUnits?: readonly string[] | null | undefined;
   /**
    * The pattern as its author wrote it, before hashing. If omitted, the rule keeps its current
    * value.
@@ -185,6 +193,8 @@ function ruleAfter(
     written: write.written ?? present?.written,
     flow: flowAfter(write, present),
     set: write.set ?? present?.set,
+    permitUnits:
+      write.permitUnits === null ? undefined : (write.permitUnits ?? present?.permitUnits),
   };
   if (present === undefined) return { ...content, version: documentVersion, lastModifiedMs: nowMs };
   const names = Object.keys(content) as (keyof RuleContent)[];
@@ -193,7 +203,8 @@ function ruleAfter(
   const rule = { ...present, ...content };
   // Keep the rule's version if only fields changed that do not affect enforcement, so that other
   // writers' version preconditions still hold.
-  if (changed.every((name) => ["description", "set", "written"].includes(name))) return rule;
+  if (changed.every((name) => ["description", "set", "written", "permitUnits"].includes(name)))
+    return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }
 

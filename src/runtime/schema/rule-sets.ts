@@ -102,7 +102,8 @@ export function applyDeploymentRules(
   const writes = [...ofCode.filter(({ pattern }) => !inFile.has(pattern)), ...ofFile].map(
     (rule) => {
       const description = rule.description ?? before.get(rule.pattern)?.description;
-      return writeOf({ ...rule, description }, undefined);
+      const permitUnits = rule.permitUnits ?? before.get(rule.pattern)?.permitUnits;
+      return writeOf({ ...rule, description, permitUnits }, undefined);
     },
   );
   const changes = putRules(document, writes, nowMs).rules.map((rule): RuleChange => {
@@ -134,8 +135,8 @@ function distinctPatternsOf(rules: readonly RuleDeclaration[]): ReadonlySet<stri
 }
 
 function writeOf(rule: RuleDeclaration, set: string | undefined): RuleWrite {
-  const { pattern, written, concurrency, description, disabled } = rule;
-  const fields = { pattern, written, concurrency, description, disabled };
+  const { pattern, written, concurrency, description, disabled, permitUnits = null } = rule;
+  const fields = { pattern, written, concurrency, description, disabled, permitUnits };
   return { ...fields, flow: { ...NO_FLOW, ...rule.flow }, set, precondition: { kind: "none" } };
 }
 
@@ -143,11 +144,11 @@ function compare(before: FlowRule | undefined, after: FlowRule): DeclaredSetChan
   const name = writtenPatternOf(after);
   if (before === undefined) return { name, change: "created" };
   const [old, now] = [
-    { ...before, ...before.flow },
-    { ...after, ...after.flow },
+    { ...before, ...before.flow, permit_units: before.permitUnits },
+    { ...after, ...after.flow, permit_units: after.permitUnits },
   ];
   const fields = (
-    ["concurrency", ...FLOW_FIELDS, "description", "disabled", "set"] as const
+    ["concurrency", ...FLOW_FIELDS, "permit_units", "description", "disabled", "set"] as const
   ).filter((field) => !isDeepStrictEqual(old[field], now[field]));
   if (fields.length === 0) return { name, change: "unchanged" };
   const removed = fields.filter((field) => now[field] === undefined);

@@ -4,8 +4,8 @@
  *
  * A rule can also apply through a call's scope or a permit, which metadata does not show. So a rule
  * whose first path component starts no handler's limit may be meant for a scope, and any handler's
- * cost may count against it. An operator marks a rule as meant for permits by writing "permit" in
- * its description. Under a first name that code declares in `stet.rules`, permits may use every
+ * cost may count against it. A rule that is meant for permits lists their units in
+ * `permitUnits`. Under a first name that code declares in `stet.rules`, permits may use every
  * pattern, and the declared units.
  */
 import type { HandlerFlow } from "#core/model/flow/flow-metadata";
@@ -61,14 +61,16 @@ interface Reach {
 const WORDS_FOR_CALLS = "r rq req request call invocation start run job hit op time x"
   .split(" ")
   .flatMap((word) => [word, `${word}s`]);
+const USUAL_UNIT = "tokens";
 const FACTORS: Readonly<Record<string, string>> = { k: "000", m: "000000", b: "000000000" };
 /**
  * When suggesting a correction for a misspelled limit, its name is compared with the first path
  * components of at most this many rules.
  */
 const COMPARED_ROOTS_MAX = 500;
-const FOR_PERMITS = /permit/i;
-const PERMITS_ADVICE = 'If permits use the rule, put the word "permits" into its description';
+/** The manual of 0.5.0 told users to mark a rule for permits with this word in its description. */
+const FORMER_PERMITS_MARK = /permit/i;
+const PERMITS_ADVICE = "If permits use the rule, name their units with --permit-units";
 
 /** @param declaring the services whose `stet.rules` count, including those of running releases */
 export function findUnmatchedLimits(
@@ -103,16 +105,22 @@ export function findUnmatchedLimits(
     return reach;
   }
   const ofRules = rules.all.flatMap((rule) => {
-    const { disabled = false, description = "" } = rule.stored ?? {};
-    if (disabled || FOR_PERMITS.test(description)) return [];
+    const { disabled = false, description = "", permitUnits } = rule.stored ?? {};
+    if (disabled) return [];
     const reach = reachOf(rule);
     const limit = rule.stored && declared.limits.get(rule.parts[0] ?? "");
+    if (permitUnits !== undefined) {
+      return checkPermitUnits(rule, [...permitUnits, ...reach.units, ...(limit?.units ?? [])]);
+    }
     if (limit !== undefined) return checkDeclaredUnits(rule, limit, reach);
-    const wrongPattern = byRule.has(rule) ? undefined : checkPattern(rule);
+    const hasFormerMark = FORMER_PERMITS_MARK.test(description);
+    const wrongPattern = byRule.has(rule) || hasFormerMark ? undefined : checkPattern(rule);
     if (wrongPattern !== undefined) return wrongPattern;
-    const wrongUnits = checkUnits(rule, reach);
+    const unknown = rule.amounts.filter(({ unit }) => !reach.units.includes(unit));
+    const wrong = unknown.filter((each) => !hasFormerMark || seemsMisspelled(each, reach));
+    const wrongUnits = reportUnits(rule, wrong, reach);
     if (reach.isNamed) return wrongUnits;
-    return checkDeclaredName(rule, declared, wrongUnits.length > 0) ?? wrongUnits;
+    return checkDeclaredName(rule, declared, unknown.length > 0) ?? wrongUnits;
   });
   const reported = new Set(ofRules.flatMap((found) => found.rules));
   const unused = Map.groupBy(
@@ -128,6 +136,40 @@ export function findUnmatchedLimits(
     ...checkUsed(use),
   ]);
   return [...missing, ...ofRules, ...ofUses];
+}
+
+type Amount = StoredOrImpliedRule["amounts"][number];
+
+/**
+ * Whether there is evidence against a unit that no handler costs: the handlers that name the limit
+ * cost others, or it resembles a known one. A description never hides such a unit.
+ */
+function seemsMisspelled({ unit, text }: Amount, { isNamed, units }: Reach): boolean {
+  if (isNamed && units.length > 0) return true;
+  const known = [...units, USUAL_UNIT].filter((each) => each !== unit);
+  return (adviseOnSpelling(unit, text, units) ?? findSimilar(unit, known)) !== undefined;
+}
+
+/** Warns about a unit that neither the rule's permits nor the handlers under it use. */
+function checkPermitUnits(
+  rule: StoredOrImpliedRule,
+  units: readonly string[],
+): readonly UnmatchedLimit[] {
+  return rule.amounts
+    .filter(({ unit }) => !units.includes(unit))
+    .map(({ unit, text }) => {
+      const meant = findSimilar(unit, units);
+      const advice =
+        adviseOnSpelling(unit, text, units)?.advice ??
+        (meant === undefined ? advisePermitUnit(unit, rule) : `Write ${respell(text, meant)}`);
+      const problem = `The ${text} of the rule ${rule.name} limits nothing: its permits use no "${unit}"`;
+      return { text: `${problem}. ${advice}`, services: [], rules: [rule] };
+    });
+}
+
+function advisePermitUnit(unit: string, { stored }: StoredOrImpliedRule): string {
+  const units = [...(stored?.permitUnits ?? []), unit];
+  return `If permits use this unit, set the rule with --permit-units ${units.join(",")}`;
 }
 
 type DeclaredPatterns = Map<string, { readonly name: string; readonly services: string[] }>;
@@ -191,7 +233,7 @@ function checkDeclaredUnits(
       const advice =
         adviseOnSpelling(unit, text, units)?.advice ?? adviseOnDeclared(unit, text, units);
       return {
-        text: `${problem}. ${advice}${listsUnits ? "" : `. ${PERMITS_ADVICE}`}`,
+        text: `${problem}. ${advice}${listsUnits ? "" : `. ${advisePermitUnit(unit, rule)}`}`,
         services: [...services],
         rules: [rule],
       };
@@ -284,24 +326,23 @@ function checkPattern(rule: StoredOrImpliedRule): UnmatchedLimit | undefined {
   };
 }
 
-function checkUnits(
+function reportUnits(
   rule: StoredOrImpliedRule,
+  amounts: readonly Amount[],
   { isNamed, uses, units }: Reach,
 ): readonly UnmatchedLimit[] {
-  return rule.amounts
-    .filter(({ unit }) => !units.includes(unit))
-    .map(({ unit, text }) => {
-      const { meant = "", advice } = adviseOn(unit, text, units);
-      const concerned = isNamed ? uses : uses.filter((use) => unitsOf(use).includes(meant));
-      const who = isNamed ? ` under it (${listFirstNames(uses.map(({ name }) => name))})` : "";
-      const owner = rule.stored ? `the rule ${rule.name}` : `stet.rate of ${rule.name}`;
-      const problem = `The ${text} of ${owner} limits nothing: no handler${who} costs "${unit}"`;
-      return {
-        text: `${problem}. ${advice}${rule.stored ? `. ${PERMITS_ADVICE}` : ""}`,
-        services: concerned.map(({ service }) => service),
-        rules: [rule],
-      };
-    });
+  return amounts.map(({ unit, text }) => {
+    const { meant = "", advice } = adviseOn(unit, text, units);
+    const concerned = isNamed ? uses : uses.filter((use) => unitsOf(use).includes(meant));
+    const who = isNamed ? ` under it (${listFirstNames(uses.map(({ name }) => name))})` : "";
+    const owner = rule.stored ? `the rule ${rule.name}` : `stet.rate of ${rule.name}`;
+    const problem = `The ${text} of ${owner} limits nothing: no handler${who} costs "${unit}"`;
+    return {
+      text: `${problem}. ${advice}${rule.stored ? `. ${advisePermitUnit(unit, rule)}` : ""}`,
+      services: concerned.map(({ service }) => service),
+      rules: [rule],
+    };
+  });
 }
 
 /** Turns a text like `rate 5token/1m` into `5tokens/1m`, with `written` after the count. */
@@ -405,10 +446,14 @@ function checkCost(
 ): readonly UnmatchedLimit[] {
   const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
   const lacking = counted.filter((unit) => !use.cost.includes(unit));
+  const isOfPermits = (unit: string) =>
+    rulesCounting(use, unit).every(({ stored }) => stored?.permitUnits?.includes(unit));
   return use.cost.flatMap((unit) => {
     // Fallback for the suggestion if no unit is spelled similarly: when the handler uses none of
     // the units that its rules count, suggest the first of those.
-    const [any] = counted.some((each) => unitsOf(use).includes(each)) ? [] : lacking;
+    const any = counted.some((each) => unitsOf(use).includes(each))
+      ? undefined
+      : lacking.find((each) => !isOfPermits(each));
     const meant = counted.includes(unit) ? undefined : (findSimilar(unit, lacking) ?? any);
     const rules = rulesCounting(use, meant).filter((rule) => !reported.has(rule));
     if (rules.length === 0) return [];

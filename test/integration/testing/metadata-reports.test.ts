@@ -133,13 +133,31 @@ test("a rate in a unit that no handler costs is reported, and its advice limits 
   expect(fetched).toBe(5);
 });
 
-test("the notice about a rule for permits ends with a word in its description", async () => {
-  expect((await stet("rules set model --rate 9tokens/1m")).noted).toContain('the word "permits"');
+test("the notice about a rule for permits ends once the rule lists their units", async () => {
+  const { noted } = await stet("rules set model --rate 9tokens/1m");
+  expect(noted).toContain("--permit-units tokens");
   expect(await noticesOf("LIMIT_UNMATCHED")).toHaveLength(1);
 
-  await stet("rules set model --description permits");
-
+  await stet("rules set model --permit-units tokens,images");
   expect(await noticesOf("LIMIT_UNMATCHED")).toEqual([]);
+
+  // Other changes keep the list, and a misspelled unit is still found.
+  expect((await stet("rules set model --rate 9imags/1m")).noted).toContain("Write 9images/1m");
+  await stet("rules set model --rate 9tokens/1m");
+  expect((await stet("rules list")).printed).toContain("permit-units tokens and images");
+  const file = join(folder, "permits.toml");
+  writeFileSync(file, (await stet("rules export")).printed);
+  expect((await stet("rules set model --unset permit-units")).noted).toContain("limits nothing");
+  expect((await stet(`rules apply ${file} --yes --dry-run`)).printed).toContain("permit_units");
+  expect(await attempt("rules set model --permit-units Tokens")).toMatchObject({ exitCode: 2 });
+});
+
+test("the word in a description, as 0.5.0 advised it, hides no misspelled unit", async () => {
+  expect((await stet("rules set model --description permits")).noted).toBe("");
+  expect(await noticesOf("LIMIT_UNMATCHED")).toEqual([]);
+
+  expect((await stet("rules set model --budget 9tokns/1d")).noted).toContain("9tokns/1d");
+  await stet("rules delete model --yes");
 });
 
 test.each(["ada@example.com", "auth0|64f1", `org_${"7".repeat(40)}`])(

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
+import { findPermitUnitProblem } from "#core/model/flow/flow-metadata";
 import { CONCURRENCY_MAX } from "#core/model/flow/rule-limits";
 import { findRulePatternProblem, toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import { type PartialRuleLimits, parseQueueNumber } from "#core/model/index";
@@ -43,6 +44,7 @@ const FOLLOW_WAIT_MS = 8_000;
  */
 const BRIEF_FOLLOW_WAIT_MS = 2_000;
 const SET_NAME = /^[^\p{C}]{1,200}$/u;
+const PERMIT_UNITS_MAX = 32;
 const QUEUE_ID_LENGTH = "vq_1".length + 11 + 22;
 const about = { subject: "rules", tag: "limits" } as const;
 
@@ -112,6 +114,13 @@ const limitsSchema = z
 const ruleSchema = z.object({
   pattern: patternSchema,
   limits: limitsSchema.default({}),
+  permit_units: z
+    .array(checkedBy(findPermitUnitProblem))
+    .max(PERMIT_UNITS_MAX)
+    .nullish()
+    .describe(
+      "Says that permits use the rule, and in which units. Stays unless given; null removes it",
+    ),
   description: z.string().nullish(),
   disabled: z.boolean().default(false),
   precondition: preconditionSchema,
@@ -131,10 +140,18 @@ async function writeRules(
   isDryRun = false,
 ): Promise<RouteReply> {
   const writes = body.map(
-    ({ pattern, limits: { concurrency, ...flow }, description, disabled, precondition }) => ({
+    ({
+      pattern,
+      limits: { concurrency, ...flow },
+      description,
+      disabled,
+      precondition,
+      permit_units: permitUnits,
+    }) => ({
       ...readPattern(pattern),
       concurrency: concurrency ?? undefined,
       flow,
+      permitUnits,
       description: description ?? undefined,
       disabled,
       precondition:
@@ -192,19 +209,27 @@ export const PUT_RULES_OPERATION = putWrittenRules.operation;
 /** Schema of the rules of a rules file. */
 export const ruleListSchema = z.array(
   z.strictObject({
-    ...writtenRuleSchema.pick({ pattern: true, description: true, disabled: true }).shape,
+    ...writtenRuleSchema.pick({
+      pattern: true,
+      permit_units: true,
+      description: true,
+      disabled: true,
+    }).shape,
     ...limitsSchema.shape,
   }),
 );
 
 export function readRuleList(list: z.output<typeof ruleListSchema>): readonly RuleDeclaration[] {
-  return list.map(({ pattern, concurrency, description, disabled, ...flow }) => ({
-    ...readPattern(pattern),
-    concurrency: concurrency ?? undefined,
-    flow,
-    description: description ?? undefined,
-    disabled,
-  }));
+  return list.map(
+    ({ pattern, concurrency, description, disabled, permit_units: permitUnits, ...flow }) => ({
+      ...readPattern(pattern),
+      concurrency: concurrency ?? undefined,
+      flow,
+      permitUnits,
+      description: description ?? undefined,
+      disabled,
+    }),
+  );
 }
 
 const putRuleSet = route({
@@ -267,6 +292,7 @@ function ruleBody(rule: FlowRule): Readonly<Record<string, unknown>> {
     pattern: rule.pattern,
     written: rule.written,
     limits: { concurrency: rule.concurrency, ...rule.flow } satisfies PartialRuleLimits,
+    permit_units: rule.permitUnits,
     description: rule.description,
     disabled: rule.disabled,
     version: rule.version,

@@ -52,6 +52,7 @@ export const sysRuleLimits = table<FlowRule>({
       ],
       ["text set", "Set with which it is declared", "set"],
       ["text written", "The pattern as it was written, if `pattern` has hashes of it", "written"],
+      ["text-list permit_units", "Units of the permits that use it", (rule) => rule.permitUnits],
     ]),
   ],
   pushed: {},

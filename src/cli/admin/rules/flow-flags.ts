@@ -1,13 +1,10 @@
 /** The options of `stet rules set` for limits other than concurrency. */
 import { type Command, Option } from "commander";
-import {
-  FLOW_FIELDS,
-  type FlowChanges,
-  type FlowField,
-  type FlowSettings,
-} from "#core/model/flow/flow-settings";
+import { findPermitUnitProblem } from "#core/model/flow/flow-metadata";
+import { FLOW_FIELDS, type FlowChanges, type FlowField } from "#core/model/flow/flow-settings";
 import { usageError } from "../../operator/operator-error.ts";
-import { parseCount } from "../../operator/operator-values.ts";
+import { parseCount, splitList } from "../../operator/operator-values.ts";
+import type { RuleDefinition } from "./read-rules.ts";
 
 interface Flag {
   readonly name: string;
@@ -83,6 +80,13 @@ const FLAGS: Readonly<Record<FlowField, Flag>> = {
   },
 };
 
+export interface FlowOptions {
+  readonly unset?: readonly string[];
+  readonly permitUnits?: readonly string[];
+}
+
+const PERMIT_UNITS = /^permit[-_]units$/;
+
 const collect = (text: string, before: readonly string[] = []): string[] => [...before, text];
 
 export function withFlowFlags(command: Command): Command {
@@ -95,17 +99,16 @@ export function withFlowFlags(command: Command): Command {
     else if (typeof takes === "object") option.choices(takes);
     command.addOption(option);
   }
-  return command.option(
-    "--unset <options>",
-    "remove what these options have set, as rate,burst",
-    collect,
-  );
+  const unitsHelp = "permits use the rule, in these units: as tokens,images, or calls";
+  return command
+    .option("--permit-units <units>", unitsHelp, collect)
+    .option("--unset <options>", "remove what these options have set, as rate,burst", collect);
 }
 
 /**
  * Converts the options to changes of a rule. A repeatable option replaces the rule's whole list.
  */
-export function readFlowFlags(options: { readonly unset?: readonly string[] }): FlowChanges {
+export function readFlowFlags(options: FlowOptions): FlowChanges {
   const changes = new Map<FlowField, unknown>();
   for (const field of FLOW_FIELDS) {
     const { name, takes } = FLAGS[field];
@@ -114,8 +117,9 @@ export function readFlowFlags(options: { readonly unset?: readonly string[] }): 
     const count = { min: 0, name: `value for --${name}` };
     changes.set(field, takes === "count" ? parseCount(String(given), count) : given);
   }
-  for (const name of options.unset?.flatMap((names) => names.split(",")) ?? []) {
-    const field = fieldNamed(name.trim());
+  for (const name of unsetNamesOf(options)) {
+    if (PERMIT_UNITS.test(name)) continue;
+    const field = fieldNamed(name);
     if (changes.get(field) != null) {
       throw usageError(`${flowFlagNameOf(field)} and --unset ${name} exclude each other`);
     }
@@ -124,14 +128,33 @@ export function readFlowFlags(options: { readonly unset?: readonly string[] }): 
   return Object.fromEntries(changes);
 }
 
+/** Returns the new units of a rule's permits: null to remove them, undefined to keep them. */
+export function readPermitUnits(options: FlowOptions): readonly string[] | null | undefined {
+  const isUnset = unsetNamesOf(options).some((name) => PERMIT_UNITS.test(name));
+  if (options.permitUnits === undefined) return isUnset ? null : undefined;
+  if (isUnset) throw usageError("--permit-units and --unset permit-units exclude each other");
+  const units = splitList(options.permitUnits);
+  const problem = (units.length > 0 ? units : [""]).map(findPermitUnitProblem).find(Boolean);
+  if (problem !== undefined) throw usageError(`--permit-units: ${problem}`);
+  return units;
+}
+
+function unsetNamesOf({ unset = [] }: FlowOptions): readonly string[] {
+  return unset.flatMap((names) => names.split(",")).map((name) => name.trim());
+}
+
 export function flowFlagNameOf(field: FlowField): string {
   return `--${FLAGS[field].name}`;
 }
 
 /** Describes limits by their option names: `rate 500/1m and 10/1s, weight 3`. */
-export function describeFlowSettings(settings: FlowSettings): string {
+export function describeFlowSettings(
+  settings: Omit<RuleDefinition, "pattern" | "disabled">,
+): string {
+  const units = settings.permit_units;
   return FLOW_FIELDS.filter((field) => settings[field] !== undefined)
     .map((field) => `${FLAGS[field].name} ${[settings[field]].flat().join(" and ")}`)
+    .concat(units === undefined ? [] : `permit-units ${units.join(" and ") || "calls"}`)
     .join(", ");
 }
 
@@ -140,5 +163,5 @@ function fieldNamed(name: string): FlowField {
   if (field !== undefined) return field;
   if (name === "concurrency") throw usageError("--unlimited removes the concurrency");
   const names = FLOW_FIELDS.map((each) => FLAGS[each].name).join(", ");
-  throw usageError(`"${name}" cannot be unset: expected one of ${names}`);
+  throw usageError(`"${name}" cannot be unset: expected one of ${names}, permit-units`);
 }

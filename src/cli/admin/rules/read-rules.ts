@@ -9,6 +9,7 @@ export interface RuleDefinition extends FlowSettings {
   readonly pattern: string;
   /** Concurrency is unlimited if this is undefined. */
   readonly concurrency?: number | undefined;
+  readonly permit_units?: readonly string[] | undefined;
   readonly description?: string | undefined;
   readonly disabled: boolean;
 }

@@ -58,6 +58,7 @@ function declarationOf(rule: RuleRow): object {
     description,
     concurrency,
     ...flowSettingsOf(rule),
+    permit_units: rule.permit_units,
     disabled: disabled || undefined,
   };
 }

@@ -18,8 +18,10 @@ import { parseCount } from "../../operator/operator-values.ts";
 import type { TableCell } from "../../operator/table.ts";
 import {
   describeFlowSettings,
+  type FlowOptions,
   flowFlagNameOf,
   readFlowFlags,
+  readPermitUnits,
   withFlowFlags,
 } from "./flow-flags.ts";
 import { flowSettingsOf, type RuleDefinition, type RuleRow, readRules } from "./read-rules.ts";
@@ -76,12 +78,11 @@ function listCommand(): Command {
   });
 }
 
-interface SetOptions {
+interface SetOptions extends FlowOptions {
   readonly concurrency?: string;
   readonly unlimited?: true;
   readonly description?: string;
   readonly disabled?: true;
-  readonly unset?: readonly string[];
 }
 
 function setCommand(): Command {
@@ -100,6 +101,7 @@ function setCommand(): Command {
     const problem = findRulePatternProblem(pattern);
     if (problem !== undefined) throw usageError(`"${pattern}" is no pattern: ${problem}`);
     const changes = readFlowFlags(run.options);
+    const units = readPermitUnits(run.options);
     const { rules, isOldServer } = await readRules(run.client, pattern);
     const [old] = rules;
     if (isOldServer && changeFlowSettings(undefined, changes) !== undefined) {
@@ -116,12 +118,13 @@ function setCommand(): Command {
     const rule = {
       pattern,
       concurrency: unlimited === true ? undefined : limit,
+      permit_units: units === null ? undefined : (units ?? old?.permit_units),
       description: description ?? old?.description,
       disabled: disabled ?? old?.disabled ?? false,
     };
     const wanted = withChanges(rule, old, changes);
     const loss = old === undefined ? await findLoss(run, wanted) : undefined;
-    await put(run, old, wanted, changes);
+    await put(run, old, wanted, { ...changes, permit_units: units });
     if (loss !== undefined) run.note(loss);
   });
 }
@@ -178,17 +181,21 @@ async function put(
   run: CommandRun,
   old: RuleRow | undefined,
   rule: RuleDefinition,
-  changes: FlowChanges = {},
+  { permit_units, ...changes }: RuleChanges = {},
 ): Promise<0> {
   const { pattern, concurrency = null, description = null, disabled } = rule;
   const precondition =
     old === undefined ? { type: "does_not_exist" } : { type: "matches", version: old.version };
   const limits = { concurrency, ...changes };
-  const body = [{ pattern, limits, description, disabled, precondition }];
+  const body = [{ pattern, limits, permit_units, description, disabled, precondition }];
   const isDryRun = run.options.dryRun === true;
   const [written] = isDryRun
     ? await tryRules(run, body)
     : await run.client.call<WrittenRules>(routeOf(pattern), { method: "PUT", body });
+  if (permit_units && written !== undefined && written.permit_units === undefined) {
+    const text = "This server is of an earlier version, and has ignored --permit-units";
+    throw new OperatorError("UPGRADE_UNFINISHED", text);
+  }
   const warnings = written?.warnings;
   if (isDryRun) run.report({ rule, warnings, dry_run: true }, `Would be: ${sentenceOf(rule)}`);
   else run.report(written, sentenceOf(rule));
@@ -196,7 +203,8 @@ async function put(
   return 0;
 }
 
-type WrittenRules = readonly { readonly warnings?: readonly string[] }[];
+type RuleChanges = FlowChanges & { readonly permit_units?: readonly string[] | null | undefined };
+type WrittenRules = readonly Partial<Record<"warnings" | "permit_units", readonly string[]>>[];
 
 /**
  * Requests the server's warnings for a dry run. Errors are only noted, so that a dry run also works

@@ -268,6 +268,11 @@ export function findCostUnitProblem(unit: string): string | undefined {
   return 'a unit is a word like tokens, of up to 32 lowercase letters, digits, "_" and "-"';
 }
 
+/** Returns the problem with a unit of a rule's permits. They may list `calls`, which all count. */
+export function findPermitUnitProblem(unit: string): string | undefined {
+  return unit === CALLS_UNIT ? undefined : findCostUnitProblem(unit);
+}
+
 /** Parses a non-negative safe integer. Returns undefined for any other text. */
 export function parseWholeNumber(text: string | undefined): number | undefined {
   const number = text !== undefined && /^\d{1,16}$/.test(text) ? Number(text) : undefined;

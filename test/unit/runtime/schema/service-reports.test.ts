@@ -366,6 +366,37 @@ describe("a unit that only one side names", () => {
     },
   );
 
+  test.each([
+    ["api", "token"],
+    ["api", "words"],
+    ["api", "ktokens"],
+    ["acme", "tokns"],
+    ["acme", "requests"],
+  ])("is reported whatever the description says: the rule %s in %s", (pattern, unit) => {
+    const described = { description: "The plan permits this much" };
+    const mistyped = rule(pattern, { budgets: [`100${unit}/1d`] }, described);
+
+    expect(unmatched([api({ "stet.cost": "tokens=5" })], mistyped)).toContainEqual(
+      expect.stringContaining(`100${unit}/1d of the rule ${pattern} limits nothing`),
+    );
+  });
+
+  test.each([
+    ["api", "images", ["images"], []],
+    ["api", "tokens", ["images"], []],
+    ["mail/a@b.example", "requests", ["requests"], []],
+    ["model", "imags", ["images"], [expect.stringContaining("Write 100images/1d")]],
+    ["model", "images", [], [expect.stringContaining("--permit-units images")]],
+  ])(
+    "of the rule %s in %s is compared with the permit units %j",
+    (name, unit, permitUnits, all) => {
+      const costing = service("Model", { "stet.cost": "tokens=5", "stet.limit": "api" });
+      const tested = rule(name, { budgets: [`100${unit}/1d`] }, { permitUnits });
+
+      expect(unmatched([costing], ...(name === "api" ? [] : [rule("api")]), tested)).toEqual(all);
+    },
+  );
+
   test("has a notice, also if it concerns no service", () => {
     const rules = [rule("api", { rates: ["5req/1m"] }), rule("model", tokens)];
 
@@ -373,7 +404,7 @@ describe("a unit that only one side names", () => {
       unmatchedLimitFindings({ version: 1, rules, pausedQueues: [] }, schemaOf([api()])),
     ).toEqual([
       { service: "Jobs", detail: expect.stringContaining("5req/1m") },
-      { detail: expect.stringMatching(/100tokens\/1d.*put the word "permits"/) },
+      { detail: expect.stringMatching(/100tokens\/1d.*--permit-units tokens/) },
     ]);
   });
 });
@@ -389,8 +420,8 @@ describe("a stored rule under a name that the code declares", () => {
   test("is checked although it has the declared pattern", () => {
     expect(reportOf(docs, [rule("model/*", budget("token"))]).warnings).toEqual([
       "The budget 10token/1mo of the rule model/* limits nothing: the code declares no unit " +
-        '"token" for model. Write 10tokens/1mo. If permits use the rule, put the word "permits" ' +
-        "into its description",
+        '"token" for model. Write 10tokens/1mo. If permits use this unit, set the rule with ' +
+        "--permit-units token",
     ]);
     expect(unmatched([docs], rule("model/*", budget("tokens")))).toEqual([]);
   });
@@ -403,6 +434,16 @@ describe("a stored rule under a name that the code declares", () => {
     [undefined, "tokens", []],
   ])("with the units %j may count %s", (units, unit, warnings) => {
     expect(unmatched([ops(units)], rule("ops/*", budget(unit)))).toEqual(warnings);
+  });
+
+  test("is checked whatever its description says", () => {
+    const described = { description: "for permits" };
+    const rules = [rule("model/*", budget("words"), described), rule("modle/*", {}, described)];
+
+    expect(unmatched([docs], ...rules)).toEqual([
+      expect.stringContaining('no unit "words"'),
+      expect.stringContaining("Did you mean model/*?"),
+    ]);
   });
 
   test("may count any unit if another service declares the name without units", () => {
