@@ -54,7 +54,11 @@ export async function inspectBackupFolder(
   if (problem !== undefined) {
     // Without the catalog, its parts are the only trace of a backup that has lost its manifest.
     for (const folder of await store.listFolders(PARTS_FOLDER)) {
-      const ids = await listIds(store, `${PARTS_FOLDER}/${folder}/`);
+      const ids = await listIds(store, `${PARTS_FOLDER}/${folder}/`).catch((error: unknown) => {
+        // Too many parts for one listing must not stop a restore. The list is marked as incomplete.
+        if (hasCode(error, "OBJECT_STORE_REFUSED")) return [];
+        throw error;
+      });
       for (const id of ids.filter((each) => each > lastId)) suspects.add(id);
     }
   }

@@ -56,7 +56,8 @@ function deleteCommand(): Command {
     const others = list.backups.length - 1;
     const text =
       `Delete backup "${name}" at ${list.location}. ` +
-      (others === 0 ? "It is the only one." : `Other backups there: ${others}.`);
+      (others === 0 ? "It is the only one." : `Other backups there: ${others}.`) +
+      (list.damage ? ' Some files there are damaged: see "stet backup list" first.' : "");
     if (!(await run.agreeTo({ name }, () => text, "This cannot be undone."))) return 0;
     run.report(await callBackupService(run, "delete", { name }), `Deleted backup "${name}".`);
     return 0;

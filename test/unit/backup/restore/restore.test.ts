@@ -112,3 +112,26 @@ test("a restore says so if it takes the backup because it cannot read the snapsh
     [[expect.stringContaining("snapshots may be newer"), { partition: 0, error }]],
   ]);
 });
+
+test.each([
+  ["a newer manifest", [manifestKey(9)], "BACKUP_DAMAGED", 0],
+  ["all backups", [CATALOG_KEY, manifestKey(1)], "SNAPSHOT_MISSING", 2],
+])("a node that also looks for snapshots reports damage of %s", async (_, keys, code, warnings) => {
+  const stores = [await storeWithLongArchive(), new MemoryStore()];
+  for (const key of keys) await stores[0]?.put(key, new Uint8Array());
+  const environment = {
+    STET_BACKUP__DESTINATION: "file:///backups",
+    STET_WORKER__SNAPSHOTS__DESTINATION: "file:///snapshots",
+    STET_WORKER__SNAPSHOTS__RESTORE: "paused",
+  };
+  const { configuration } = loadConfiguration({ environment, hostName: "n", readFile: () => "" });
+  const logger = new FakeLogger();
+  const warn = vi.spyOn(logger, "warn");
+  const world = { openObjectStore: () => stores.shift() };
+  const options = { configuration, world, logger, metrics: {} };
+
+  const found = new NodeRestore(options as unknown as NodeSnapshotsOptions).find();
+
+  await expect(found).rejects.toMatchObject({ code });
+  expect(warn).toHaveBeenCalledTimes(warnings);
+});

@@ -106,6 +106,14 @@ test.each([
   expect(outcome.calls.some(({ service }) => service === "backups.delete")).toBe(isDeleted);
 });
 
+test("delete warns that the other backups may be damaged", async () => {
+  const answers = { "backups.list": () => ({ ...list, damage: ["The backup is damaged"] }) };
+
+  const { printed } = await runCommand("backup delete one --dry-run", { answers });
+
+  expect(printed).toContain("are damaged");
+});
+
 test("list asks the cluster unless it is told where the backups are", async () => {
   const answers = { "backups.list": () => list };
 
