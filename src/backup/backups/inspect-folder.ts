@@ -46,8 +46,8 @@ export async function inspectBackupFolder(
   const known = new Set([...backups.map(({ id }) => id), ...removing, running?.id]);
   const lastId = backups.at(-1)?.id ?? 0;
   const manifests = await listIds(store, `${MANIFESTS_FOLDER}/`);
-  // A cluster replaces a damaged catalog by the rebuilt one, so an intact catalog may lack a damaged
-  // backup too. That matters until there is a newer backup.
+  // A cluster replaces a damaged catalog by the rebuilt one, so an intact catalog may lack a
+  // damaged backup too. That matters until there is a newer backup.
   const suspects = new Set(
     manifests.filter((id) => !known.has(id) && (problem !== undefined || id > lastId)),
   );
@@ -65,7 +65,7 @@ export async function inspectBackupFolder(
   if (catalog === undefined && version === undefined && suspects.size === 0) return undefined;
   const damage: BackupDamage[] = [];
   if (problem !== undefined) {
-    const text = `${problem}. The list of backups comes from their manifests, and may be incomplete`;
+    const text = `${problem}. The list is rebuilt from the manifests, and may lack backups`;
     damage.push({ key: CATALOG_KEY, text });
   }
   for (const entry of backups.toReversed()) {

@@ -118,8 +118,8 @@ function adviseOnOlder({ manifest, target, timeMs }: RestorePoint): string {
   const time = isoTime(timeMs);
   const [moment, setting] = target ? [` and the moment ${time}`, " and restore-at"] : ["", ""];
   return (
-    `The newest state that is left is of ${time}. To accept the loss of everything after it, name ` +
-    `the backup "${manifest.summary.name}"${moment}: in the command, or in ` +
+    `The newest state that is left is of ${time}. To accept the loss of everything after it, ` +
+    `name the backup "${manifest.summary.name}"${moment}: in the command, or in ` +
     `worker.snapshots.restore-backup${setting}`
   );
 }

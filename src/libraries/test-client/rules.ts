@@ -14,6 +14,8 @@ export interface TestRule {
   readonly when_spent?: "wait" | "refuse";
   readonly hold?: "running" | "until-end";
   readonly back_off_on?: readonly string[];
+  /** The units that permits use under this rule, unless the code declares them. */
+  readonly permit_units?: readonly string[];
 }
 
 /** Rules by their patterns, such as `{ "openai/*": { rates: ["500/1m"] } }`. */

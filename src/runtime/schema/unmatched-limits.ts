@@ -162,8 +162,9 @@ function checkPermitUnits(
       const advice =
         adviseOnSpelling(unit, text, units)?.advice ??
         (meant === undefined ? advisePermitUnit(unit, rule) : `Write ${respell(text, meant)}`);
-      const problem = `The ${text} of the rule ${rule.name} limits nothing: its permits use no "${unit}"`;
-      return { text: `${problem}. ${advice}`, services: [], rules: [rule] };
+      const problem = `The ${text} of the rule ${rule.name} limits nothing`;
+      const cause = `its permits use no "${unit}"`;
+      return { text: `${problem}: ${cause}. ${advice}`, services: [], rules: [rule] };
     });
 }
 

@@ -55,7 +55,7 @@ test.each([
   // The kits wait for these two paths, and then send each request only once.
   for (const path of [`${admin}/health`, `${ingress}/restate/health`]) {
     const status = () => fetch(`http://127.0.0.1:${path}`).then(({ status }) => status);
-    await expect.poll(() => status().catch(() => node.output), { timeout: 30_000 }).toBe(200);
+    await expect.poll(() => status().catch(() => node.output)).toBe(200);
   }
   const uri = `http://127.0.0.1:${service}`;
   const registered = await post(`http://127.0.0.1:${admin}/deployments`, { uri });
