@@ -20,6 +20,7 @@ import { checkedDnsLookupOption } from "./address-guard.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
 import { zeroAsInfinity } from "./or-never.ts";
 import { openPlainViaProxy, openTls, tlsOptions } from "./own-http2/socket.ts";
+import { abandonedConnectionError, RequestLimit } from "./request-limit.ts";
 import {
   type RequestStream,
   type ResponseHeaders,
@@ -34,6 +35,9 @@ import { type TransportOptions, WRITE_HIGH_WATER_BYTES } from "./transport-optio
 interface Session {
   readonly client: ClientHttp2Session;
   streamsActive: number;
+  streamsOpened: number;
+  /** True once the peer has sent a GOAWAY that promises to finish the open streams. */
+  hasGoneAway: boolean;
   isReady: boolean;
   isDraining: boolean;
   connectError: TransportError | undefined;
@@ -42,6 +46,7 @@ interface Session {
 export class NodeHttp2Transport implements Transport {
   readonly #target: DeploymentTarget;
   readonly #options: TransportOptions;
+  readonly #requestLimit = new RequestLimit();
   #sessions: Session[] = [];
   readonly #streams = new Set<NodeHttp2Stream>();
   #queue: { readonly request: TransportRequest; readonly stream: NodeHttp2Stream }[] = [];
@@ -148,6 +153,9 @@ export class NodeHttp2Transport implements Transport {
     const { metrics } = this.#options;
     const startedAtMs = performance.now();
     session.streamsActive += 1;
+    session.streamsOpened += 1;
+    if (session.streamsOpened >= this.#requestLimit.requestsMax) session.isDraining = true;
+    inner.once("response", (head) => this.#requestLimit.noteServer(head["server"]?.toString()));
     metrics.streamsOpened.add();
     metrics.acquireDuration.observe((startedAtMs - stream.openedAtMs) / 1_000);
     metrics.utilization.observe(session.streamsActive / this.#slotsOf(session));
@@ -163,7 +171,11 @@ export class NodeHttp2Transport implements Transport {
       if (session.isDraining && session.streamsActive === 0) session.client.close();
       this.#dispatch();
     });
-    stream.attach(inner);
+    stream.attach(inner, () =>
+      session.hasGoneAway && this.#requestLimit.isHypercorn
+        ? abandonedConnectionError(session.streamsOpened)
+        : undefined,
+    );
   }
 
   #connect(): void {
@@ -182,6 +194,8 @@ export class NodeHttp2Transport implements Transport {
     const session: Session = {
       client,
       streamsActive: 0,
+      streamsOpened: 0,
+      hasGoneAway: false,
       isReady: false,
       isDraining: false,
       connectError: undefined,
@@ -200,7 +214,8 @@ export class NodeHttp2Transport implements Transport {
       this.#watch(session);
       this.#dispatch();
     });
-    client.on("goaway", () => {
+    client.on("goaway", (http2Code) => {
+      session.hasGoneAway ||= http2Code === constants.NGHTTP2_NO_ERROR;
       session.isDraining = true;
     });
     client.on("error", (cause: Error) => {
@@ -295,7 +310,8 @@ class NodeHttp2Stream implements RequestStream {
     return this.#waitingBytes + (this.#inner?.writableLength ?? 0);
   }
 
-  attach(inner: ClientHttp2Stream): void {
+  /** `explainLoss` may know why the stream has ended without a complete response. */
+  attach(inner: ClientHttp2Stream, explainLoss: () => TransportError | undefined): void {
     this.#inner = inner;
     inner.on("response", (headers) => this.#onHead(headers));
     inner.on("trailers", (headers) => {
@@ -306,8 +322,13 @@ class NodeHttp2Stream implements RequestStream {
     });
     inner.on("end", () => this.#onEnd(inner));
     inner.on("drain", () => this.#onDrain());
-    inner.on("error", (cause) => this.fail(toError(inner, this.#hasHead, cause)));
-    inner.on("close", () => this.fail(toError(inner, this.#hasHead, undefined)));
+    const onLost = (cause?: Error): void => {
+      if (this.isOver) return;
+      const error = toError(inner, this.#hasHead, cause);
+      this.fail(error.retrySafe ? error : (explainLoss() ?? error));
+    };
+    inner.on("error", onLost);
+    inner.on("close", () => onLost());
     if (this.#isPaused) inner.pause();
     const waiting = this.#waiting;
     this.#waiting = [];

@@ -6,7 +6,7 @@
  * |------------|----------------------------------------|-------------|
  * | connecting | created                                | no          |
  * | ready      | the peer's SETTINGS arrived            | while below the limit |
- * | draining   | GOAWAY, ENHANCE_YOUR_CALM, identifiers used up | no  |
+ * | draining   | GOAWAY, ENHANCE_YOUR_CALM, identifiers or requests used up | no |
  * | closed     | socket closed, fault, timeout, `close` | no          |
  *
  * Everything written within one turn of the event loop leaves in one write at its end.
@@ -41,6 +41,7 @@ import {
 import { ReceiveWindow } from "#http2/receive-window";
 import { type ByteSocket, SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
 import { WaitingSenders } from "#http2/waiting-senders";
+import { abandonedConnectionError, type RequestLimit } from "../request-limit.ts";
 import { describeNetworkError, TransportError, type TransportErrorCode } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { KeepAlive } from "./keep-alive.ts";
@@ -59,10 +60,16 @@ const REFUSAL_PAUSE_MS = 100;
  */
 const FLOOD_EARNED_PER_STREAM = 16;
 const FLOOD_EARNED_PER_DATA_FRAME = 4;
+/**
+ * A peer that is silent for this long after its GOAWAY gets a ping. That makes Hypercorn close a
+ * connection whose streams it has abandoned.
+ */
+const GOAWAY_SILENCE_MS = 500;
 const EMPTY = Buffer.alloc(0);
 
 /** The pool's callbacks. None is called synchronously from a call that the pool makes. */
 export interface ConnectionOwner {
+  readonly requestLimit: RequestLimit;
   onReady(connection: Http2Connection): void;
   /**
    * Called when the connection may have capacity for another stream, or its limit on streams has
@@ -103,6 +110,9 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   #peerStreamsMax = UINT31_MAX;
   #peerWindowBytes = DEFAULT_WINDOW_BYTES;
   #goawayLastStreamId = UINT31_MAX;
+  /** Set once the peer has sent a GOAWAY that promises to finish the open streams. */
+  #goawayTimer: ScheduledCall | undefined;
+  #streamsAnswered = 0;
   readonly #receiveWindow: ReceiveWindow;
   /** The initial window of streams, as the peer was last told it. */
   #streamWindowBytes: number;
@@ -226,7 +236,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     this.streamsOpened += 1;
     this.#keepAlive.hasStreams = true;
     this.#receiver.guard.earn(FLOOD_EARNED_PER_STREAM);
-    if (this.#nextStreamId > UINT31_MAX) this.#drain();
+    const isUsedUp = this.streamsOpened >= this.#owner.requestLimit.requestsMax;
+    if (isUsedUp || this.#nextStreamId > UINT31_MAX) this.#drain();
     this.#writer.schedule();
     stream.attach(this);
   }
@@ -357,6 +368,9 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     if (stream === undefined || head.status < 200) this.#receiver.guard.spend();
     if (stream === undefined) return;
     this.path.noteAnswer(stream.startedAtMs);
+    if (head.status >= 200 && ++this.#streamsAnswered === 1) {
+      this.#owner.requestLimit.noteServer(head.headers.get("server"));
+    }
     stream.receiveHead(head, endStream);
   }
 
@@ -425,6 +439,22 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
       if (stream.id <= lastStreamId) continue;
       stream.fail(new TransportError("GOAWAY", message, { retrySafe: true, http2Code }));
     }
+    if (this.#state !== "draining") return;
+    if (http2Code === HTTP2_ERROR.NO_ERROR) this.#goawayTimer ??= this.#pingIfSilent();
+    else if (http2Code === HTTP2_ERROR.PROTOCOL_ERROR && this.#goawayTimer !== undefined) {
+      const taken = Math.min(this.streamsOpened, Math.ceil(lastStreamId / 2));
+      this.#owner.requestLimit.noteAbandoned({ answered: this.#streamsAnswered, taken });
+      this.#fail(abandonedConnectionError(taken));
+    }
+  }
+
+  /** The ping has no deadline, since a peer may be busy with its last streams. */
+  #pingIfSilent(): ScheduledCall {
+    const { heardAtMs } = this.path;
+    return systemScheduler.after(GOAWAY_SILENCE_MS, () => {
+      if (this.path.heardAtMs > heardAtMs || this.#options.pingPauseMs > 0) return;
+      this.#sendControl(FRAME.PING, 0, Buffer.alloc(8));
+    });
   }
 
   onWindowUpdate(streamId: number, increment: number): void {
@@ -551,6 +581,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     const wasConnecting = this.#state === "connecting";
     this.#state = "closed";
     this.#connectTimer.cancel();
+    this.#goawayTimer?.cancel();
     this.#keepAlive.stop();
     this.#parser.stop();
     this.#waiting.clear();

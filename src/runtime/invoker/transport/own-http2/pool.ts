@@ -12,6 +12,7 @@ import type { ScheduledCall } from "#base/clock";
 import type { WatchedQueue } from "#base/watched-queue";
 import { InvalidHeadError } from "#http2/header-block-writer";
 import type { DeploymentTarget } from "../deployment-target.ts";
+import { RequestLimit } from "../request-limit.ts";
 import {
   type RequestStream,
   type StreamHandlers,
@@ -38,6 +39,7 @@ const RECONNECT_PAUSE_MS = 1000;
 
 /** Our own HTTP/2 client over TCP (prior knowledge) or TLS (ALPN must answer h2). */
 export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueue, WatchedQueue {
+  readonly requestLimit = new RequestLimit();
   readonly #target: DeploymentTarget;
   readonly #options: TransportOptions;
   readonly #encoder: HpackEncoder;

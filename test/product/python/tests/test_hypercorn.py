@@ -1,0 +1,121 @@
+"""Hypercorn abandons the running calls of a connection after `keep_alive_max_requests`."""
+
+import asyncio
+import json
+import socket
+import subprocess
+import sys
+from collections import Counter
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from pathlib import Path
+from urllib.request import Request, urlopen
+
+import pytest
+import restate
+from stet.testing import Call, Server
+from stet.testing._processes import running_server
+
+CALLERS = 20
+
+work = restate.Service("Work")
+starts: Counter[str] = Counter()
+released = asyncio.Event()
+
+
+@work.handler()
+async def hold(ctx: restate.Context, name: str) -> None:
+    """Its step runs until `release`, so it is open whenever a connection reaches its limit."""
+
+    async def step() -> None:
+        starts[name] += 1
+        await released.wait()
+
+    await ctx.run_typed("hold", step)
+
+
+@work.handler()
+async def count(ctx: restate.Context) -> dict[str, int]:
+    return dict(starts)
+
+
+@work.handler()
+async def release(ctx: restate.Context) -> None:
+    released.set()
+
+
+app = restate.app([work])
+
+
+@contextmanager
+def serving(folder: Path, settings: str, *flags: str) -> Iterator[Server]:
+    """Runs the command `hypercorn` with this module, and a server that calls it."""
+    (folder / "hypercorn.toml").write_text(settings)
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        words = ["--config", str(folder / "hypercorn.toml"), "--bind", f"fd://{listener.fileno()}"]
+        command = [sys.executable, "-m", "hypercorn", "--workers=0", *words, f"{__file__}:app"]
+        deployment = f"--deployment=http://127.0.0.1:{listener.getsockname()[1]}"
+        with subprocess.Popen(command, pass_fds=[listener.fileno()]) as process:
+            try:
+                with running_server([deployment, *flags]) as server:
+                    yield server
+            finally:
+                process.kill()
+
+
+def failures(server: Server) -> list[str]:
+    """Returns the errors of all failed attempts."""
+    query = "SELECT event_json FROM sys_journal_events WHERE event_type = 'TransientError'"
+    headers = {"content-type": "application/json", "accept": "application/json"}
+    body = json.dumps({"query": query}).encode()
+    with urlopen(Request(f"{server.admin}/query", body, headers), timeout=60) as response:
+        return [
+            json.loads(row["event_json"])["error_message"] for row in json.load(response)["rows"]
+        ]
+
+
+def call_beside_steps(server: Server, calls: int, steps: int) -> dict[str, int]:
+    """Makes short calls while ever more steps run. Returns how often each step has started."""
+    held: list[Call[None]] = []
+
+    def perform(index: int) -> None:
+        if index % (calls // steps) == 0:
+            held.append(server.send(hold, str(index)))
+        else:
+            server.call(count)
+
+    with ThreadPoolExecutor(CALLERS) as callers:
+        list(callers.map(perform, range(calls)))
+    server.call(release)
+    for each in held:
+        each.result()
+    return server.call(count)
+
+
+def test_no_step_starts_twice_with_the_defaults(tmp_path: Path) -> None:
+    with serving(tmp_path, "") as server:
+        # These are also more steps than the 100 streams that Hypercorn allows on a connection.
+        started = call_beside_steps(server, calls=2_600, steps=260)
+        assert (len(started), set(started.values())) == (260, {1})
+        assert failures(server) == []
+
+
+def test_no_step_starts_twice_with_the_client_of_node(tmp_path: Path) -> None:
+    with serving(tmp_path, "", "--setting=STET_WORKER__INVOKER__TRANSPORT=node") as server:
+        assert list(call_beside_steps(server, calls=1_100, steps=10).values()) == [1] * 10
+
+
+@pytest.mark.parametrize("header", ["true", "false"])
+def test_a_lower_limit_is_named_and_then_kept(tmp_path: Path, header: str) -> None:
+    settings = f"keep_alive_max_requests = 30\ninclude_server_header = {header}"
+    with serving(tmp_path, settings) as server:
+        held = server.send(hold, "first")
+        for _ in range(150):
+            server.call(count)
+        server.call(release)
+        held.result()
+        assert server.call(count) == {"first": 2}
+        errors = failures(server)
+        assert errors
+        assert [error for error in errors if "keep_alive_max_requests" not in error] == []
