@@ -6,7 +6,7 @@ import socket
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -75,12 +75,12 @@ def failures(server: Server) -> list[str]:
         ]
 
 
-def call_beside_steps(server: Server, calls: int, steps: int) -> dict[str, int]:
-    """Makes short calls while ever more steps run. Returns how often each step has started."""
+def call_beside_steps(server: Server, calls: int, steps: Container[int]) -> dict[str, int]:
+    """Makes short calls, of which those at `steps` run on. Returns the starts of each step."""
     held: list[Call[None]] = []
 
     def perform(index: int) -> None:
-        if index % (calls // steps) == 0:
+        if index in steps:
             held.append(server.send(hold, str(index)))
         else:
             server.call(count)
@@ -95,15 +95,16 @@ def call_beside_steps(server: Server, calls: int, steps: int) -> dict[str, int]:
 
 def test_no_step_starts_twice_with_the_defaults(tmp_path: Path) -> None:
     with serving(tmp_path, "") as server:
-        # These are also more steps than the 100 streams that Hypercorn allows on a connection.
-        started = call_beside_steps(server, calls=2_600, steps=260)
-        assert (len(started), set(started.values())) == (260, {1})
+        # The first steps are more than the 100 streams that Hypercorn allows on a connection.
+        steps = {*range(120), *range(0, 2_600, 100)}
+        assert call_beside_steps(server, 2_600, steps) == {str(index): 1 for index in steps}
         assert failures(server) == []
 
 
 def test_no_step_starts_twice_with_the_client_of_node(tmp_path: Path) -> None:
     with serving(tmp_path, "", "--setting=STET_WORKER__INVOKER__TRANSPORT=node") as server:
-        assert list(call_beside_steps(server, calls=1_100, steps=10).values()) == [1] * 10
+        steps = range(0, 1_100, 100)
+        assert call_beside_steps(server, 1_100, steps) == {str(index): 1 for index in steps}
 
 
 @pytest.mark.parametrize("header", ["true", "false"])
