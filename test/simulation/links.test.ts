@@ -7,22 +7,25 @@ import { join } from "node:path";
 import { deflateSync, gzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { decodeJson } from "#base/json-bytes";
-import { anyOf } from "#fixtures/partition-commands";
-import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import { type Handler, TerminalError } from "./nodes/sim-attempt.ts";
 import type { HttpRequest } from "./nodes/sim-ports.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 
-/** `race` waits for the link, or for so many milliseconds; `work` is a step that takes so long. */
-type Line = readonly ["wait"] | readonly ["race" | "sleep" | "work", number];
+/**
+ * `race` waits for the link, or for so many milliseconds; `work` is a step that takes so long;
+ * `ask` replaces the link with a new one.
+ */
+type Line = readonly ["wait" | "ask"] | readonly ["race" | "sleep" | "work", number];
 interface Script {
   readonly lines: readonly Line[];
   /** Without it, the link is for an awakeable. */
   readonly promise?: string | undefined;
   readonly scope: string;
   readonly link?: object;
+  /** Makes the handler keep its waits to itself until it suspends, as some SDKs do. */
+  readonly isSilent?: boolean;
 }
 
 const LONG_MS = 3_600_000;
@@ -32,25 +35,29 @@ const KINDS = [
   ["a promise", PROMISE],
 ] as const;
 const [RESOLVED, ANSWERED] = ["200 resolved", "409 PROMISE_ALREADY_COMPLETED"];
-const LEFT = "409 PROMISE_NOT_AWAITED";
+const CANCELLED = "409 PROMISE_NOT_AWAITED";
 
 /** By the key of the workflow: the path of its link, and the value that it has got. */
 const paths = new Map<string, string>();
 const values = new Map<string, unknown>();
 
 const run: Handler = async (attempt, input) => {
-  const { lines, promise, scope, link } = input as Script;
+  const { lines, promise, scope, link, isSilent } = input as Script;
   const { key } = attempt;
-  [attempt.followsSdk, attempt.isPatient] = [true, true];
-  const { id: awakeable, awaited: signal } = attempt.awakeable();
-  const target = promise ? { workflow: "Flow", key, scope, promise } : { awakeable };
-  const about = { ...target, from_body: true, expires_in: "366d", ...link };
-  const asked = await attempt.call({ service: "stet.links", handler: "resolve" }, about);
-  paths.set(key, ((await attempt.value(asked)) as { path: string }).path);
-  const awaited = promise ? await attempt.promise(promise, "get") : signal;
+  [attempt.followsSdk, attempt.isPatient] = [!isSilent, true];
+  const makeLink = async () => {
+    const { id: awakeable, awaited: signal } = attempt.awakeable();
+    const target = promise ? { workflow: "Flow", key, scope, promise } : { awakeable };
+    const about = { ...target, from_body: true, expires_in: "366d", ...link };
+    const asked = await attempt.call({ service: "stet.links", handler: "resolve" }, about);
+    paths.set(key, ((await attempt.value(asked)) as { path: string }).path);
+    return promise ? await attempt.promise(promise, "get") : signal;
+  };
+  let awaited = await makeLink();
   for (const [kind, ms = 0] of lines) {
     try {
-      if (kind === "work") await attempt.run("work", () => attempt.deployment.pause(ms));
+      if (kind === "ask") awaited = await makeLink();
+      else if (kind === "work") await attempt.run("work", () => attempt.deployment.pause(ms));
       else if (kind === "sleep") await attempt.value(await attempt.sleep(ms));
       else if (kind === "race") await attempt.await(awaited, await attempt.sleep(ms));
       else values.set(key, await attempt.value(awaited));
@@ -159,14 +166,6 @@ test("until the upgrade is finished, links have the form that 0.4.0 reads", asyn
   ]);
 });
 
-test("until the upgrade is finished, no record has the earlier races of a handler", () => {
-  const earlierRaces = anyOf([], [17]);
-  const event = { kind: "suspend", future: anyOf([1]), recordEvent: true, earlierRaces } as const;
-
-  expect(adaptEventsToFormat([event], 5)).toEqual([{ ...event, earlierRaces: undefined }]);
-  expect(adaptEventsToFormat([event], 6)).toEqual([event]);
-});
-
 test("a packed body is unpacked within max_bytes", async () => {
   const { path, key } = await begin({ link: { max_bytes: 7 }, lines: [["wait"]] });
   const postAs = (encoding: string, body: Uint8Array) =>
@@ -192,48 +191,98 @@ test("a packed body is unpacked within max_bytes", async () => {
   expect(values.get(key)).toEqual({ a: 1 });
 });
 
-test("no link succeeds after its handler has stopped waiting", async () => {
-  const timeOut = (afterMs: number): Line[] => [
-    ["race", afterMs],
-    ["sleep", LONG_MS],
-  ];
-  const [brief, long, cancelled] = [[], [], []] as [string[], string[], string[]];
-  for (const [, promise] of KINDS) {
-    brief.push((await begin({ promise, lines: timeOut(500) })).path);
-    long.push((await begin({ promise, lines: timeOut(70_000) })).path);
-    // The cancellation comes before the handler has begun to wait.
-    const { id, path } = await begin({ promise, lines: [["sleep", LONG_MS], ...timeOut(0)] });
-    await bank.manage("PATCH", `/invocations/${id}/cancel`);
-    cancelled.push(path);
-    const killed = await begin({ promise, lines: [["wait"]] });
-    await bank.manage("PATCH", `/invocations/${killed.id}/kill`);
-    expect(await post(killed.path, 1)).toBe("409 INVOCATION_ALREADY_COMPLETED");
-  }
+const get = (path: string) => post(path, undefined, { method: "GET" });
 
-  for (const path of [...brief, ...cancelled]) expect(await post(path, 1)).toBe(LEFT);
-  // The handlers are suspended by now, so the invoker has forgotten them.
-  await bank.world.runFor(140_000);
-  for (const path of [...brief, ...long, ...cancelled]) {
-    expect([await post(path, 1), await post(path, undefined, { method: "GET" })]).toEqual([
-      LEFT,
-      LEFT,
+async function cancel(id: string | undefined): Promise<void> {
+  await bank.manage("PATCH", `/invocations/${id}/cancel`);
+  await bank.world.runFor(1_000);
+}
+
+const MOMENTS: Record<string, Omit<Script, "scope">> = {
+  "before the first wait": { lines: [["sleep", 20_000]] },
+  "in a sleep between two waits": {
+    lines: [
+      ["race", 500],
+      ["sleep", 20_000],
+    ],
+  },
+  "in a step between two waits": {
+    lines: [
+      ["race", 500],
+      ["work", 20_000],
+    ],
+  },
+  "of a handler that reports no waits": {
+    lines: [
+      ["race", 500],
+      ["sleep", 20_000],
+    ],
+    isSilent: true,
+  },
+};
+
+test.each(Object.entries(MOMENTS))("a link takes an answer %s", async (_, script) => {
+  const lines = [...script.lines, ["wait"] as const];
+  const keys: string[] = [];
+  for (const [, promise] of KINDS) {
+    const { path, key } = await begin({ ...script, lines, promise });
+    keys.push(key);
+
+    expect([await get(path), await post(path, 1), await post(path, 2)]).toEqual([
+      "200 open",
+      RESOLVED,
+      ANSWERED,
     ]);
   }
+  await bank.world.runFor(21_000);
+  expect(keys.map((key) => values.get(key))).toEqual([1, 1]);
 });
 
-test.each(KINDS)("%s takes an answer before and between its waits", async (_, promise) => {
-  const early = await begin({ promise, lines: [["sleep", 5_000], ["wait"]] });
-  expect(await post(early.path, "early")).toBe(RESOLVED);
-  const reminds = await begin({ promise, lines: [["race", 500], ["work", 2_000], ["wait"]] });
-  expect(await post(reminds.path, "reminds")).toBe(RESOLVED);
-  const slow = await begin({ promise, lines: [["race", 500], ["work", 8_000], ["wait"]] });
-  expect(await post(slow.path, "refused")).toBe("503 HANDLER_BUSY");
-  await bank.world.runFor(5_000);
-  expect(await post(slow.path, "slow")).toBe(RESOLVED);
-  await bank.world.runFor(1_000);
+test.each(KINDS)(
+  "%s takes an answer while suspended or paused between waits",
+  async (_, promise) => {
+    const lines: Line[] = [["race", 70_000], ["sleep", 100_000], ["wait"]];
+    const suspended = await begin({ promise, lines });
+    const paused = await begin({ promise, lines: [["race", 500], ["sleep", 5_000], ["wait"]] });
+    await bank.manage("PATCH", `/invocations/${paused.id}/pause`);
+    await bank.world.runFor(140_000);
 
-  const got = [early, reminds, slow].map(({ key }) => values.get(key));
-  expect(got).toEqual(["early", "reminds", "slow"]);
+    expect([await post(suspended.path, 1), await post(paused.path, 2)]).toEqual([
+      RESOLVED,
+      RESOLVED,
+    ]);
+    await bank.manage("PATCH", `/invocations/${paused.id}/resume`);
+    await bank.world.runFor(40_000);
+    expect([values.get(suspended.key), values.get(paused.key)]).toEqual([1, 2]);
+  },
+);
+
+test.each(KINDS)("%s takes no answer after its expiry or a kill", async (_, promise) => {
+  const expired = await begin({ promise, link: { expires_in: "1s" }, lines: [["wait"]] });
+  const killed = await begin({ promise, lines: [["wait"]] });
+  await bank.manage("PATCH", `/invocations/${killed.id}/kill`);
+
+  expect([await post(expired.path, 1), await post(killed.path, 1)]).toEqual([
+    "401 SIGNED_TOKEN_INVALID",
+    "409 INVOCATION_ALREADY_COMPLETED",
+  ]);
+});
+
+test.each(KINDS)("each cancellation closes the earlier links of %s", async (_, promise) => {
+  const lines: Line[] = [["wait"], ["ask"], ["race", 500], ["sleep", 9_000], ["wait"]];
+  const [once, twice] = [await begin({ promise, lines }), await begin({ promise, lines })];
+  const askedAgain = ({ key }: { key: string }) => paths.get(key) as string;
+  await cancel(once.id);
+  await cancel(twice.id);
+  expect(await get(askedAgain(twice))).toBe("200 open");
+
+  await cancel(twice.id);
+
+  expect([await get(once.path), await post(once.path, 1)]).toEqual([CANCELLED, CANCELLED]);
+  expect(await post(askedAgain(twice), 2)).toBe(CANCELLED);
+  expect(await post(askedAgain(once), 3)).toBe(RESOLVED);
+  await bank.world.runFor(10_000);
+  expect(values.get(once.key)).toBe(3);
 });
 
 test.each(KINDS)(

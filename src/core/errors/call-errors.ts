@@ -102,16 +102,8 @@ export const CALL_ERRORS = defineErrors({
   },
   PROMISE_NOT_AWAITED: {
     status: 409,
-    meaning: "The handler no longer waits for the awakeable or promise of a signed link",
-    advice:
-      "It has timed out, was cancelled or has continued, and the answer was not recorded. The " +
-      "link works again if the handler waits for it again",
-  },
-  HANDLER_BUSY: {
-    status: 503,
-    meaning: "The handler has stopped waiting for a signed link, and may wait for it again",
-    advice:
-      "The answer was not recorded. Repeat the request when the handler has finished its step",
+    meaning: "The invocation of a signed link was cancelled after the link was made",
+    advice: "The answer was not recorded. If the handler still needs one, it must make a new link",
   },
   DEPLOYMENT_UNSUITABLE: {
     status: 400,

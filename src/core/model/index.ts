@@ -163,7 +163,7 @@ export {
   writeStringPair,
   writeValueMessage,
 } from "./journal/failure-codec.ts";
-export { type Combinator, type Future, flattenFuture } from "./journal/future.ts";
+export type { Combinator, Future } from "./journal/future.ts";
 export { futureToJson } from "./journal/future-json.ts";
 export {
   completionIdsOfCommand,

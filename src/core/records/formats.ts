@@ -171,10 +171,7 @@ const FIRST_FORMATS = {
    * A call from the new or old deployment of a gradual release stays on that side of the release.
    */
   "release-sides": 6,
-  /**
-   * Signed links use a shorter encoding. A suspension also records the results that the handler had
-   * awaited in earlier races, such as `Promise.race`.
-   */
+  /** Signed links use a shorter encoding. */
   "short-links": 6,
   /** The leader computes the limit, cost and call group separately for each call of a schedule. */
   "read-firings": 6,

@@ -3,6 +3,7 @@
  * them from outside, need this.
  */
 import {
+  CANCEL_SIGNAL,
   decodeNotification,
   type InvocationId,
   type InvocationResult,
@@ -15,6 +16,9 @@ import { readNotificationHead, signalKey } from "./notification-head.ts";
 import { startedFieldsOf, takesNotifications } from "./notifications.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { PartitionState } from "./partition-state.ts";
+
+/** A cancellation has four bytes, so this covers some 16,000 of one invocation. */
+const CANCELLATIONS_BYTES_MAX = 64 * 1024;
 
 /** An awakeable of an invocation, or a promise of the workflow that it runs. */
 export interface AwakeableOrPromise {
@@ -62,28 +66,44 @@ export function resultOfAwakeableOrPromise(
   }
   const hasJournal =
     status.kind === "completed" ? status.journalLength > 0 : takesNotifications(status);
-  const entry = hasJournal && signal !== undefined && findSignalEntry(state, id, signal);
+  const entry = hasJournal && signal !== undefined && signalEntries(state, id, signal, 1)[0];
   const result = entry ? decodeNotification(entry.body).result : undefined;
   return result?.kind === "success" || result?.kind === "failure" ? result : undefined;
 }
 
-/** Returns the first journal entry with this signal. The journal must exist. */
-export function findSignalEntry(
+/**
+ * Returns the time of the invocation's latest cancellation. Returns undefined if it has had none or
+ * has ended, or if another handler of its workflow waits for the promise.
+ */
+export function cancellationTimeOf(
+  state: PartitionState,
+  { invocationId: id, promise }: AwakeableOrPromise,
+): number | undefined {
+  const status = state.invocations.get(id);
+  if (status === undefined || !takesNotifications(status)) return undefined;
+  if (promise !== undefined) {
+    const instance = serviceInstanceKeyOf(status.metadata.target);
+    const { listeners = [], listenerPage } = state.objects.promise(instance, promise) ?? {};
+    const hasOthers = listeners.some((each) => each.invocationId !== id);
+    if (hasOthers || listenerPage !== undefined) return undefined;
+  }
+  return signalEntries(state, id, CANCEL_SIGNAL, CANCELLATIONS_BYTES_MAX).at(-1)?.appendedAtMs;
+}
+
+/** Returns the first journal entries with this signal, until they have `bytesMax` together. */
+function signalEntries(
   { journals }: PartitionState,
   id: InvocationId,
   signal: SignalId,
-): JournalEntry | undefined {
+  bytesMax: number,
+): readonly JournalEntry[] {
   const key = signalKey(signal);
-  if (!journals.index(id).notifications.has(key)) return undefined;
+  if (!journals.index(id).notifications.has(key)) return [];
   const keep = (entry: JournalEntry) =>
     entry.type === NOTIFICATION_TYPES.signal && readNotificationHead(entry.body).key === key
       ? entry
       : undefined;
-  // With a limit of one byte, the search stops at the first matching entry.
-  return journals.select(id, {
-    filter: { name: `signal ${JSON.stringify(key)}`, keep },
-    bytesMax: 1,
-  })[0];
+  return journals.select(id, { filter: { name: `signal ${JSON.stringify(key)}`, keep }, bytesMax });
 }
 
 /**

@@ -130,9 +130,6 @@ export type JournalEvent =
   | {
       readonly kind: "suspended";
       readonly awaiting: Future;
-      /**
-       * Completions and signals that the handler awaited in earlier races, such as `Promise.race`.
-       * Only the code for signed links reads this.
-       */
+      /** Only events of 0.5.0 have this, and nothing reads it. */
       readonly earlierRaces?: Future | undefined;
     };

@@ -21,7 +21,7 @@ export type {
 export {
   type AwakeableOrPromise,
   type AwakeableOrPromiseState,
-  findSignalEntry,
+  cancellationTimeOf,
   resultOfAwakeableOrPromise,
   stateOfAwakeableOrPromise,
 } from "./awaited.ts";

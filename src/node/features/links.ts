@@ -1,4 +1,3 @@
-import { sleep } from "#async/sleep";
 import {
   type LinkStatusRequest,
   SIGNED_LINK_QUERY,
@@ -13,7 +12,7 @@ import type { NodeParts } from "../feature.ts";
 export function openSignedLinks(
   parts: NodeParts & { readonly streams: { service: StreamService } },
 ) {
-  const { host, signingKeys: keys, streams, world } = parts;
+  const { host, signingKeys: keys, streams } = parts;
   return {
     forIngress: {
       keys,
@@ -22,7 +21,6 @@ export function openSignedLinks(
           partitionId: host.partitionOf(request.invocationId),
           ...request,
         }),
-      pause: (durationMs: number) => sleep(world.scheduler, durationMs),
     },
     routeServices: { signing: { keys, streams: streams.service } },
   };

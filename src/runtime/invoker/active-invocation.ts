@@ -136,7 +136,6 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   lastServer: string | undefined;
   lastFailure: AttemptFailure | undefined;
   lastAwaitingOn: Future | undefined;
-  earlierRaces: Future | undefined;
   /** Operations that arrived while the journal was being read, to run once the stream is open. */
   pendingCalls: ((stream: AttemptStream) => void)[] = [];
 
@@ -253,7 +252,6 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
       lastAttemptServer: this.stream?.server ?? this.lastServer,
       lastFailure: this.#hidesFailures ? undefined : this.lastFailure,
       lastAwaitingOn: this.stream?.awaitingOn ?? this.lastAwaitingOn,
-      earlierRaces: this.earlierRaces,
       isFailing: this.isFailing ? true : undefined,
       failingSinceMs: this.isFailing ? this.failingSinceMs : undefined,
     };

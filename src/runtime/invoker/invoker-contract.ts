@@ -229,8 +229,6 @@ export interface InvocationAttemptStatus {
   readonly lastAttemptServer: string | undefined;
   readonly lastFailure: AttemptFailure | undefined;
   readonly lastAwaitingOn: Future | undefined;
-  /** Futures that the handler raced earlier; see `earlier-races.ts`. Never sent to other nodes. */
-  readonly earlierRaces?: Future | undefined;
   /** True if no attempt has progressed beyond `lastFailure`. */
   readonly isFailing?: boolean | undefined;
   /** While `isFailing`, the start time of the first of the consecutive failed attempts. */

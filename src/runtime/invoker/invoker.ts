@@ -18,7 +18,6 @@ import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { AttemptStreamDependencies } from "./execution/attempt-stream-options.ts";
 import { CallResolver } from "./execution/call-resolver.ts";
 import { AttemptRequestBuilder } from "./execution/deployment-call.ts";
-import { addRacedFutures } from "./execution/earlier-races.ts";
 import {
   attemptResultOf,
   crashPauseMessage,
@@ -146,8 +145,6 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       ownerOf: (active) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
         onAwaiting: (stream) => {
-          const { earlierRaces, target } = active;
-          active.earlierRaces = addRacedFutures(earlierRaces, stream.awaitingOn, target);
           this.#noteRecovery(active, stream);
           active.host.onAwaiting(active.invocationId);
           this.#outages.noteAnswer(active);
@@ -505,7 +502,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#fail(active, events, { ...outcome, neverStarted: stream.neverStarted });
       return;
     }
-    events.push(finalEventOf(outcome, active.earlierRaces));
+    events.push(finalEventOf(outcome));
     observeAttemptEnd(this.#options, active, attemptResultOf(outcome), failureActionOf(outcome));
     this.#report(active, events, "over");
     this.#outages.noteAnswer(active);

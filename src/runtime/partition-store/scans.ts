@@ -288,17 +288,6 @@ export class PartitionTables {
     }
   }
 
-  /** Returns the newest events of one invocation, in the order in which they happened. */
-  async latestEvents(id: InvocationId, limit: number): Promise<StoredEvent[]> {
-    const start = invocationKey(tablePrefix(this.#partitionId, TABLES.event), id);
-    const rows = await this.#reader.scan(
-      { start, end: prefixEnd(start) },
-      { reverse: true, limit },
-    );
-    const events = rows.map(({ value }) => decode(storedEventCodec, value)).reverse();
-    return events.map((event) => this.#contents?.event(event) ?? event);
-  }
-
   /**
    * Yields the names of the keyed instances that have rows or a lock holder, optionally starting
    * after a name.

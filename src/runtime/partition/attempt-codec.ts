@@ -12,9 +12,7 @@ import { attemptFailureCodec, deploymentIdCodec, futureCodec } from "#core/recor
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 
 /** Encodes the invoker's status of an invocation for another node or thread. */
-export const attemptStatusCodec: Codec<InvocationAttemptStatus> = message<
-  Omit<InvocationAttemptStatus, "earlierRaces">
->({
+export const attemptStatusCodec: Codec<InvocationAttemptStatus> = message<InvocationAttemptStatus>({
   phase: field(1, stringEnum("running", "backing-off", "ready")),
   retryCount: field(2, uint),
   lastStartAtMs: optional(3, uint),

@@ -72,13 +72,15 @@ const tools = restate.service({
       Buffer.from("<script>alert(1)</script>"),
     ),
     /** Waits briefly for the first of two links, and then only for the second. */
-    async giveUp(context: restate.Context) {
+    async waitTwice(context: restate.Context) {
       const both = [context.awakeable(), context.awakeable()] as const;
       const paths: string[] = [];
-      for (const { id } of both) paths.push(await linkOf(context, ["resolve", { awakeable: id }]));
-      await context.run("mail", () => void mails.set("given up", paths));
+      for (const { id } of both) {
+        paths.push(await linkOf(context, ["resolve", { awakeable: id, from_body: true }]));
+      }
       await restate.RestatePromise.race([both[0].promise, context.sleep(200)]);
-      await both[1].promise;
+      await context.run("mail", () => void mails.set("between", paths));
+      return [await both[1].promise, await both[0].promise];
     },
     /** Quotes a link in the error of an attempt, of a step, and of the invocation. */
     async stumble(context: restate.Context, asked: Asked) {

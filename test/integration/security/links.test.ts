@@ -115,13 +115,33 @@ test("a callback brings its value, and a refused body does not use the link up",
   expect(await finish("hook")).toEqual({ paid: true });
 });
 
-test("a link takes no answer after its handler has timed out", async () => {
-  await cluster.call("/Tools/giveUp/send");
-  await expect.poll(() => mails.get("given up"), PATIENTLY).toBeDefined();
-  const [late, awaited] = mails.get("given up") ?? [];
+test("a link takes an answer between two waits of its handler", async () => {
+  const result = cluster.call("/Tools/waitTwice");
+  await expect.poll(() => mails.get("between"), PATIENTLY).toBeDefined();
+  const [first, other] = mails.get("between") ?? [];
 
-  await expect.poll(() => use(late, "GET"), PATIENTLY).toBe("409 PROMISE_NOT_AWAITED");
-  expect(await use(awaited)).toBe("200 resolved");
+  expect([await use(first, "GET"), await use(first, "POST", "1")]).toEqual([
+    "200 open",
+    "200 resolved",
+  ]);
+  await use(other, "POST", "2");
+  expect((await result).json).toEqual([2, 1]);
+});
+
+test("a link that expires while its body arrives takes no answer", async () => {
+  const [path] = await cluster.begin("slow", [["resolve", { from_body: true, expires_in: "2s" }]]);
+  async function* body() {
+    yield Buffer.from("1");
+    await expect.poll(() => use(path, "GET"), PATIENTLY).toBe("401 SIGNED_TOKEN_INVALID");
+  }
+
+  const slow = await open(path, {
+    method: "POST",
+    body: ReadableStream.from(body()),
+    duplex: "half",
+  });
+
+  expect(slow.status).toBe(401);
 });
 
 test("the page shows texts as text, and a result is never a page", async () => {

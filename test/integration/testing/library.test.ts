@@ -397,6 +397,44 @@ describe("links", () => {
     expect(await results).toEqual(["undefined", "undefined"]);
   });
 
+  test("an approval that has timed out takes no answer, although its call goes on", async () => {
+    const links: string[] = [];
+    const send = (request: stet.ApprovalRequest<"Yes">) => links.push(request.links.Yes);
+    const choices = play("asks-again", async (context) => {
+      const ask = () => context.approval({ ...question, choices: ["Yes"], send });
+      return [String(await ask()), await ask()];
+    });
+    await expect.poll(() => links.length, WAIT).toBe(1);
+
+    await server.time.advance("next-timer");
+    await expect.poll(() => links.length, WAIT).toBe(2);
+
+    expect([await post(`${links[0]}`), await post(`${links[1]}`)]).toEqual([401, 200]);
+    expect(await choices).toEqual(["undefined", "Yes"]);
+  });
+
+  test("a callback is taken beside a running step, after a caught cancellation", async () => {
+    const urls: string[] = [];
+    const answered = Promise.withResolvers<void>();
+    let id = "";
+    const body = play("compensates", async (context) => {
+      id = context.request().id;
+      const ask = () => context.callback({ timeout: { days: 1 }, send: (url) => urls.push(url) });
+      await ask().catch(String);
+      return (await Promise.all([ask(), context.step("long", () => answered.promise)]))[0];
+    });
+    await expect.poll(() => urls.length, WAIT).toBe(1);
+    await server.time.advance("1m");
+
+    await cancel(id);
+    await expect.poll(() => urls.length, WAIT).toBe(2);
+    const answers = [await post(`${urls[0]}`, "1"), await post(`${urls[1]}`, "2")];
+    answered.resolve();
+
+    expect(answers).toEqual([409, 200]);
+    expect(await body).toBe(2);
+  });
+
   test.each([
     ["null", "null"],
     ['{"paid": 7}', '{"paid":7}'],

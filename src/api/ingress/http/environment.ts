@@ -74,7 +74,6 @@ export interface SignedLinkServices {
   /** Records refused requests to signed links in the audit log, even if calls are not audited. */
   readonly audit: Pick<AuditRecorder, "refuse">;
   inspect(request: LinkStatusRequest): Promise<LinkStatus>;
-  pause(durationMs: number): Promise<void>;
 }
 
 /** Dependencies and settings of the MCP route, apart from those of all calls. */

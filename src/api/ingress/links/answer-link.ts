@@ -10,7 +10,6 @@ import type { IngressResponse } from "#platform/listener/server-exchange";
 import {
   digestOfResult,
   type LinkStatus,
-  type LinkStatusRequest,
   type SignedLinkTarget,
 } from "#runtime/partition/inspection/link-query";
 import { linkTargetName, subjectOfLink } from "#runtime/streams/link-grants";
@@ -39,11 +38,6 @@ import { readLinkBody } from "./link-body.ts";
 const REJECTED_CODE = 500;
 /** The allowed clock skew between the node that created a link and the partition's leader. */
 const SKEW_MS = 60_000;
-/**
- * Delays between status checks, 3 seconds in total, when a POST to a signed link arrives while the
- * handler has briefly stopped awaiting that link.
- */
-const PAUSES_MS = [100, 400, 1_000, 1_500];
 /** The audit log identity for requests made with a signed link. No API token can have this name. */
 const HOLDER = { name: "a signed link", proof: "token", roles: [] } as const;
 
@@ -156,10 +150,10 @@ async function nameOfTarget({
  */
 async function inspect(
   { environment, links, grant, subject }: VerifiedLinkRequest,
-  more: Pick<LinkStatusRequest, "madeAtMs" | "digest">,
+  digest?: string,
 ): Promise<LinkStatus> {
   const linkStatus = await links
-    .inspect({ ...subject, ...more })
+    .inspect({ ...subject, digest })
     .catch((error: unknown) => rethrowAsIngressError(error, "read"));
   const { state, createdAtMs = 0, scope } = linkStatus;
   if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
@@ -171,16 +165,20 @@ async function inspect(
   return linkStatus;
 }
 
-function requireOpen({ state, endedWait }: LinkStatus): void {
+/**
+ * What the handler awaits at present does not matter: it may wait for the link later, and then finds
+ * the answer in its journal.
+ */
+function requireOpen({ state, cancelledAtMs = 0 }: LinkStatus, { madeAtMs }: LinkGrant): void {
   if (state === "answered") throw answered();
   if (state === "ended") throw ended();
-  if (endedWait !== "left") return;
-  const text = "The handler no longer waits for this link, so it takes no answer";
+  if (cancelledAtMs <= madeAtMs) return;
+  const text = "The invocation was cancelled after this link was made, so the link takes no answer";
   throw new IngressError("PROMISE_NOT_AWAITED", text);
 }
 
 async function showLink(use: VerifiedLinkRequest): Promise<IngressResponse> {
-  requireOpen(await inspect(use, { madeAtMs: use.grant.madeAtMs }));
+  requireOpen(await inspect(use), use.grant);
   return pendingLinkResponse(use.grant, use.wantsPage);
 }
 
@@ -191,34 +189,18 @@ async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
     fixed === undefined ? await readLinkBody(request.exchange, grant) : Buffer.from(fixed);
   const result = resultOf(grant, content);
   const digest = digestOfResult(result);
-  const linkStatus = await inspectWithRetries(use, digest);
+  const linkStatus = await inspect(use, digest);
   if (linkStatus.isRepeat) return completedLinkResponse(grant, use.wantsPage);
-  requireOpen(linkStatus);
-  if (linkStatus.endedWait === "busy") {
-    const text = "The handler does not wait for this link at the moment. Try again";
-    throw new IngressError("HANDLER_BUSY", text, ["retry-after", "5"]);
-  }
+  requireOpen(linkStatus, grant);
+  // The link may have expired during a slow body or an election, and its handler has then timed out.
+  await requireGrant(request, use.links);
   const reply = await submit(use, linkStatus, result);
   // If two requests race to complete the link, the partition accepts the first. The second also
   // succeeds if it carries the same result.
-  if (reply.kind === "done" || (await inspect(use, { digest })).isRepeat) {
+  if (reply.kind === "done" || (await inspect(use, digest)).isRepeat) {
     return completedLinkResponse(grant, use.wantsPage);
   }
   throw reply.kind === "already-completed" ? answered() : ended();
-}
-
-/**
- * Fetches a signed link's status, and retries briefly if the handler has stopped awaiting the link.
- * A handler that times out and sends a reminder awaits it again a moment later.
- */
-async function inspectWithRetries(use: VerifiedLinkRequest, digest: string): Promise<LinkStatus> {
-  const query = { madeAtMs: use.grant.madeAtMs, digest };
-  for (const pauseMs of PAUSES_MS) {
-    const linkStatus = await inspect(use, query);
-    if (linkStatus.state !== "open" || linkStatus.endedWait === undefined) return linkStatus;
-    await use.links.pause(pauseMs);
-  }
-  return inspect(use, query);
 }
 
 function submit(
@@ -257,7 +239,7 @@ function resultOf({ action }: LinkGrant, content: Uint8Array): InvocationResult 
 async function readResult(use: VerifiedLinkRequest): Promise<IngressResponse> {
   const { partitions, handlers } = use.environment;
   const { invocationId } = use.subject;
-  await inspect(use, {});
+  await inspect(use);
   const reply = await partitions
     .request(invocationId, { kind: "get-invocation-output", invocationId })
     .catch((error: unknown) => rethrowAsIngressError(error, "read"));

@@ -29,9 +29,8 @@ const REFUSALS: Partial<Record<ErrorCode, readonly [heading: string, text: strin
   ],
   PROMISE_NOT_AWAITED: [
     "This request no longer waits for an answer",
-    "It has timed out, was cancelled, or has continued without one. Nothing was recorded.",
+    "It was cancelled. Nothing was recorded.",
   ],
-  HANDLER_BUSY: ["Your answer was not recorded", "Open the link again in a moment."],
   INVOCATION_NOT_FOUND: [
     "This request is not available",
     `It has ended, or has not begun yet. ${NOTHING_CHANGED}`,

@@ -59,10 +59,7 @@ export type AttemptEvent =
       readonly kind: "suspend";
       readonly future: Future;
       readonly recordEvent: boolean;
-      /**
-       * The completions and signals that lost an earlier race, such as `Promise.race`, and that the
-       * handler no longer awaits. Covers only races since the invoker received the invocation.
-       */
+      /** Only records of 0.5.0 have this. Their replay stores it, and nothing else reads it. */
       readonly earlierRaces?: Future | undefined;
     }
   | ({ readonly kind: "end" } & InvocationEndOptions)

@@ -17,15 +17,3 @@ export interface Future {
   readonly namedSignals: readonly string[];
   readonly nested: readonly Future[];
 }
-
-/** Merges everything that a future waits for into one node. */
-export function flattenFuture(future: Future): Future {
-  const parts = [future, ...future.nested.map(flattenFuture)];
-  return {
-    combinator: "unknown",
-    completions: parts.flatMap(({ completions }) => completions),
-    signals: parts.flatMap(({ signals }) => signals),
-    namedSignals: parts.flatMap(({ namedSignals }) => namedSignals),
-    nested: [],
-  };
-}

@@ -1,9 +1,8 @@
 /** Builds the final events and metric labels for an invocation that leaves the invoker. */
-import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
+import type { AttemptEvent, AttemptFailure } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptOutcome } from "../attempt/attempt.ts";
 import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
-import { racesNoLongerAwaited } from "./earlier-races.ts";
 
 export function crashPauseMessage(ends: number): string {
   return (
@@ -33,13 +32,10 @@ export function limitRefundEvent(cause: AttemptFailure): AttemptEvent {
 
 type FinalOutcome = Exclude<AttemptOutcome, { readonly kind: "failed" }>;
 
-export function finalEventOf(outcome: FinalOutcome, races: Future | undefined): AttemptEvent {
+export function finalEventOf(outcome: FinalOutcome): AttemptEvent {
   switch (outcome.kind) {
-    case "suspended": {
-      const { future, recordEvent } = outcome;
-      const earlierRaces = racesNoLongerAwaited(races, future);
-      return { kind: "suspend", future, recordEvent, ...(earlierRaces && { earlierRaces }) };
-    }
+    case "suspended":
+      return { kind: "suspend", future: outcome.future, recordEvent: outcome.recordEvent };
     case "ended":
       return { kind: "end" };
     case "paused":

@@ -5,12 +5,12 @@ import type { InvocationId, InvocationResult } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
 import {
   type AwakeableOrPromiseState,
+  cancellationTimeOf,
   resultOfAwakeableOrPromise,
   stateOfAwakeableOrPromise,
 } from "#core/state-machine/index";
 import { checkInvocationId } from "../routing/incoming-check.ts";
 import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-query.ts";
-import { findLinkWaitEndReason, type LinkWaitEndReason } from "./link-wait.ts";
 
 export interface SignedLinkTarget {
   readonly invocationId: InvocationId;
@@ -20,11 +20,6 @@ export interface SignedLinkTarget {
 }
 
 export interface LinkStatusRequest extends SignedLinkTarget {
-  /**
-   * Creation time of the signed link. If set, the leader also checks whether the handler has
-   * stopped waiting (`endedWait`).
-   */
-  readonly madeAtMs?: number | undefined;
   /**
    * `digestOfResult` of the result submitted through the link. If set, the leader computes
    * `isRepeat`.
@@ -46,7 +41,8 @@ export interface LinkStatus {
   readonly key: string | undefined;
   /** True if the awakeable or promise was already completed with exactly this result. */
   readonly isRepeat: boolean | undefined;
-  readonly endedWait: LinkWaitEndReason | undefined;
+  /** Time of the latest cancellation that has ended the waits for the awakeable or promise. */
+  readonly cancelledAtMs: number | undefined;
 }
 
 export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRequest, LinkStatus> =
@@ -57,7 +53,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
       invocationId: field(2, invocationIdCodec),
       signal: optional(3, uint),
       promise: optional(4, string),
-      madeAtMs: optional(5, uint),
+      // Version 0.5.0 uses the number 5 here, and 7 in the answer.
       digest: optional(6, string),
     }),
     answer: message({
@@ -67,20 +63,16 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
       service: optional(4, string),
       key: optional(5, string),
       isRepeat: optional(6, bool),
-      endedWait: optional(7, stringEnum("left", "busy")),
+      cancelledAtMs: optional(8, uint),
     }),
-    async find(request, context) {
-      const { invocationId, madeAtMs, digest } = request;
-      const { processor } = context;
+    async find(request, { processor }) {
+      const { invocationId, digest } = request;
       checkInvocationId(invocationId);
       await requireLeader(processor).confirm();
-      const endedWait =
-        madeAtMs === undefined
-          ? undefined
-          : await findLinkWaitEndReason(request, madeAtMs, context);
-      const { state, metadata } = await processor.store.readStored((stored) => ({
+      const { state, metadata, cancelledAtMs } = await processor.store.readStored((stored) => ({
         state: stateOfAwakeableOrPromise(stored, request),
         metadata: stored.invocations.get(invocationId)?.metadata,
+        cancelledAtMs: cancellationTimeOf(stored, request),
       }));
       const mayRepeat = digest !== undefined && state !== "open";
       const result = mayRepeat
@@ -95,7 +87,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
         service,
         key,
         isRepeat,
-        endedWait,
+        cancelledAtMs,
       };
     },
   };

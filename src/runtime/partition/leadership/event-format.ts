@@ -19,9 +19,6 @@ export function adaptEventsToFormat(
   const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);
   const events = formatAllows(format, "waits") ? sided : sided.map(withoutRejection);
   const last = events.at(-1);
-  if (last?.kind === "suspend" && last.earlierRaces && !formatAllows(format, "short-links")) {
-    return events.with(-1, { ...last, earlierRaces: undefined });
-  }
   if (last === undefined || !formatAllows(format, "event-notes")) return events;
   if (last.kind === "fail-attempt") return events.with(-1, { ...last, isOwnEvent: true });
   if (last.kind === "end") return events.with(-1, END);

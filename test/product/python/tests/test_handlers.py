@@ -400,6 +400,38 @@ def test_approvals_and_callbacks_return_none_after_their_timeout(stet_server: Se
     assert call.result() == [None, None]
 
 
+def test_an_approval_that_has_timed_out_takes_no_answer(stet_server: Server) -> None:
+    requests: Queue[stet.ApprovalRequest[str]] = Queue()
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        return [await ctx.approval("Well?", ["Yes"], timeout=HOUR, send=requests.put) for _ in "12"]
+
+    call = play(stet_server, script)
+    first = requests.get(timeout=WAIT).links["Yes"]
+    stet_server.advance("next-timer")
+    second = requests.get(timeout=WAIT).links["Yes"]
+
+    assert [post(first), post(second), call.result()] == [401, 200, [None, "Yes"]]
+
+
+def test_an_approval_is_taken_after_a_caught_cancellation(stet_server: Server) -> None:
+    requests: Queue[stet.ApprovalRequest[str]] = Queue()
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        await failure_of(ctx.approval("Ship?", ["Yes"], timeout=HOUR, send=requests.put))
+        return await ctx.approval("Refund?", ["Yes"], timeout=HOUR, send=requests.put)
+
+    call = play(stet_server, script)
+    ship = requests.get(timeout=WAIT).links["Yes"]
+    stet_server.advance(HOUR / 4)
+    call.cancel()
+    refund = requests.get(timeout=WAIT).links["Yes"]
+    stet_server.advance(HOUR / 4)
+
+    assert [post(ship), post(refund)] == [409, 200]
+    assert call.result() == "Yes"
+
+
 def test_a_callback_reads_its_body(stet_server: Server) -> None:
     async def script(ctx: stet.ObjectContext) -> object:
         def receive(body: str) -> Awaitable[Turn | None]:

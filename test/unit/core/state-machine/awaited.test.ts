@@ -1,9 +1,10 @@
 // Signed links send their results with `ifOpen`, and get a reply that says what has happened.
 import { expect, test } from "vitest";
-import type { Command } from "#core/state-machine/index";
+import { type Command, cancellationTimeOf } from "#core/state-machine/index";
 import { CRAMPED, effectsOf, ROOMY, TestPartition } from "#fixtures/partition";
 import {
   bytes,
+  command,
   END,
   invoke,
   KEPT,
@@ -73,4 +74,27 @@ test("an awakeable of a restart that waits for its first start takes no result",
 
   expect(await partition.journal(id)).toEqual(journal);
   expect(answer?.reply.kind).toBe("not-found");
+});
+
+test("the latest cancellation closes a promise, unless another handler waits for it", async () => {
+  const partition = await TestPartition.open(CRAMPED);
+  const timeOf = async (name: string) => {
+    await partition.flush();
+    return partition.read((state) =>
+      cancellationTimeOf(state, { invocationId: id, promise: name }),
+    );
+  };
+  const get = (name: string) => command({ kind: "get-promise", key: name, completionId: 1 });
+  await partition.apply(invoke(id, { target }));
+  await partition.attempt(id, PIN, get("own"));
+  await partition.apply(invoke(local("other"), { target: workflowTarget("one", "shared") }));
+  await partition.attempt(local("other"), PIN, get("shared"));
+  expect(await timeOf("own")).toBeUndefined();
+
+  for (const _ of ["first", "second"]) {
+    partition.nowMs += 1_000;
+    await partition.apply({ kind: "cancel-invocation", invocationId: id, requestId: undefined });
+
+    expect([await timeOf("own"), await timeOf("shared")]).toEqual([partition.nowMs, undefined]);
+  }
 });

@@ -414,8 +414,6 @@ describe("an attempt", () => {
       events.push(`${message} after ${afterJournalEntryIndex}`);
     }
     expect(events).toEqual(["wrong after 0", "other after 0", "wrong after 1"]);
-    const latest = await (await partition.tables()).latestEvents(id, 2);
-    expect(latest).toMatchObject([{ event: { cause: other } }, { afterJournalEntryIndex: 1 }]);
   });
 
   test("records every failure that is to have its own event, up to a thousand", async () => {
