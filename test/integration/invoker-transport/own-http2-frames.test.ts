@@ -409,6 +409,26 @@ describe("resets and GOAWAY", () => {
     expect(transport.stats().connectionsOpenedTotal).toBe(1);
   });
 
+  test("a peer that is silent after its GOAWAY gets a ping, and may still finish", async () => {
+    const { recorder, connection } = await startStream();
+    connection.send(FRAME.GOAWAY, 0, 0, uint32(1, HTTP2_ERROR.NO_ERROR));
+    await connection.ofType(FRAME.PING);
+    connection.send(FRAME.HEADERS, END_HEADERS | END_STREAM, 1, STATUS_200);
+    await recorder.over();
+    expect(recorder.events).toEqual(["head", "end"]);
+  });
+
+  test("a connection to a peer that is not Hypercorn takes more than 1,000 requests", async () => {
+    const { connection, open, transport } = await startStream();
+    for (let id = 3; id < 2_100; id += 2) {
+      const { recorder } = open();
+      await connection.onStream(id, FRAME.HEADERS);
+      connection.send(FRAME.HEADERS, END_HEADERS | END_STREAM, id, STATUS_200);
+      await recorder.over();
+    }
+    expect(transport.stats().connectionsOpenedTotal).toBe(1);
+  });
+
   test("a graceful shutdown in two steps fails nothing that was served", async () => {
     const { recorder, connection } = await startStream();
     connection.send(FRAME.GOAWAY, 0, 0, uint32(0x7fff_ffff, 0));

@@ -18,6 +18,7 @@ from stet.testing import Call, Server
 from stet.testing._processes import running_server
 
 CALLERS = 20
+NODE_CLIENT = "--setting=STET_WORKER__INVOKER__TRANSPORT=node"
 
 work = restate.Service("Work")
 starts: Counter[str] = Counter()
@@ -102,7 +103,7 @@ def test_no_step_starts_twice_with_the_defaults(tmp_path: Path) -> None:
 
 
 def test_no_step_starts_twice_with_the_client_of_node(tmp_path: Path) -> None:
-    with serving(tmp_path, "", "--setting=STET_WORKER__INVOKER__TRANSPORT=node") as server:
+    with serving(tmp_path, "", NODE_CLIENT) as server:
         steps = range(0, 1_100, 100)
         assert call_beside_steps(server, 1_100, steps) == {str(index): 1 for index in steps}
 
@@ -120,3 +121,10 @@ def test_a_lower_limit_is_named_and_then_kept(tmp_path: Path, header: str) -> No
         errors = failures(server)
         assert errors
         assert [error for error in errors if "keep_alive_max_requests" not in error] == []
+
+
+def test_the_client_of_node_names_a_lower_limit(tmp_path: Path) -> None:
+    with serving(tmp_path, "keep_alive_max_requests = 30", NODE_CLIENT) as server:
+        for _ in range(40):
+            server.call(count)
+        assert any("keep_alive_max_requests" in error for error in failures(server))
