@@ -166,8 +166,8 @@ async function inspect(
 }
 
 /**
- * What the handler awaits at present does not matter: it may wait for the link later, and then finds
- * the answer in its journal.
+ * What the handler awaits at present does not matter: it may wait for the link later, and then
+ * finds the answer in its journal.
  */
 function requireOpen({ state, cancelledAtMs = 0 }: LinkStatus, { madeAtMs }: LinkGrant): void {
   if (state === "answered") throw answered();
@@ -192,7 +192,7 @@ async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
   const linkStatus = await inspect(use, digest);
   if (linkStatus.isRepeat) return completedLinkResponse(grant, use.wantsPage);
   requireOpen(linkStatus, grant);
-  // The link may have expired during a slow body or an election, and its handler has then timed out.
+  // The link may have expired during a slow body or an election, and its handler timed out.
   await requireGrant(request, use.links);
   const reply = await submit(use, linkStatus, result);
   // If two requests race to complete the link, the partition accepts the first. The second also

@@ -3,8 +3,8 @@
  *
  * Other servers end a used-up connection with GOAWAY, and finish its open streams. Hypercorn sends
  * the same GOAWAY after `keep_alive_max_requests`, but never answers those streams, although their
- * handlers run on. It answers the next frame with a second GOAWAY, of PROTOCOL_ERROR, and closes the
- * connection. So a client has to stop using the connection earlier.
+ * handlers run on. It answers the next frame with a second GOAWAY, of PROTOCOL_ERROR, and closes
+ * the connection. So a client has to stop using the connection earlier.
  */
 
 import { TransportError } from "./transport.ts";
