@@ -416,18 +416,22 @@ describe("links", () => {
   test("a callback is taken beside a running step, after a caught cancellation", async () => {
     const urls: string[] = [];
     const answered = Promise.withResolvers<void>();
+    // The handler is idle before the step's second run, and says then what it waits for.
+    const retries = { maxRetryAttempts: 2, initialRetryInterval: { milliseconds: 500 } };
+    let runs = 0;
+    const work = () => (++runs === 1 ? Promise.reject(new Error("down")) : answered.promise);
     let id = "";
     const body = play("compensates", async (context) => {
       id = context.request().id;
       const ask = () => context.callback({ timeout: { days: 1 }, send: (url) => urls.push(url) });
       await ask().catch(String);
-      return (await Promise.all([ask(), context.step("long", () => answered.promise)]))[0];
+      return (await Promise.all([ask(), context.step("long", work, retries)]))[0];
     });
     await expect.poll(() => urls.length, WAIT).toBe(1);
     await server.time.advance("1m");
 
     await cancel(id);
-    await expect.poll(() => urls.length, WAIT).toBe(2);
+    await expect.poll(() => [urls.length, runs], WAIT).toEqual([2, 2]);
     const answers = [await post(`${urls[0]}`, "1"), await post(`${urls[1]}`, "2")];
     answered.resolve();
 
