@@ -41,11 +41,13 @@ import {
 import { ReceiveWindow } from "#http2/receive-window";
 import { type ByteSocket, SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
 import { WaitingSenders } from "#http2/waiting-senders";
-import { abandonedConnectionError, type RequestLimit } from "../request-limit.ts";
-import { describeNetworkError, TransportError, type TransportErrorCode } from "../transport.ts";
+import type { RequestLimit } from "../request-limit.ts";
+import { TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
+import { AbandonmentWatch } from "./abandonment-watch.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
+import { closedSocketError } from "./socket.ts";
 import type { Http2Stream } from "./stream.ts";
 
 /**
@@ -60,11 +62,6 @@ const REFUSAL_PAUSE_MS = 100;
  */
 const FLOOD_EARNED_PER_STREAM = 16;
 const FLOOD_EARNED_PER_DATA_FRAME = 4;
-/**
- * A peer that is silent for this long after its GOAWAY gets a ping. That makes Hypercorn close a
- * connection whose streams it has abandoned.
- */
-const GOAWAY_SILENCE_MS = 500;
 const EMPTY = Buffer.alloc(0);
 
 /** The pool's callbacks. None is called synchronously from a call that the pool makes. */
@@ -103,6 +100,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   readonly #writer: SocketWriter;
   readonly #streams = new ChurningMap<number, Http2Stream>();
   readonly #keepAlive: KeepAlive;
+  readonly #abandonment: AbandonmentWatch;
   #state: ConnectionState = "connecting";
   readonly #connectTimer: ScheduledCall;
 
@@ -110,9 +108,6 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   #peerStreamsMax = UINT31_MAX;
   #peerWindowBytes = DEFAULT_WINDOW_BYTES;
   #goawayLastStreamId = UINT31_MAX;
-  /** Set once the peer has sent a GOAWAY that promises to finish the open streams. */
-  #goawayTimer: ScheduledCall | undefined;
-  #streamsAnswered = 0;
   readonly #receiveWindow: ReceiveWindow;
   /** The initial window of streams, as the peer was last told it. */
   #streamWindowBytes: number;
@@ -162,6 +157,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
         this.#fail(new TransportError("KEEP_ALIVE_TIMEOUT", message));
       },
     });
+    this.#abandonment = new AbandonmentWatch(options.owner.requestLimit, this.#keepAlive);
     const { connectTimeoutMs } = options.transport;
     this.#connectTimer = systemScheduler.after(connectTimeoutMs, () => {
       const message = `No HTTP/2 connection to the deployment in ${connectTimeoutMs} ms`;
@@ -175,7 +171,9 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     this.#socket.on("error", (error: Error) => {
       this.#socketError = error;
     });
-    this.#socket.on("close", () => this.#onSocketClosed());
+    this.#socket.on("close", () => {
+      this.#fail(closedSocketError(this.#socketError, this.isConnecting));
+    });
   }
 
   /** The number of further streams that can be opened now. */
@@ -368,9 +366,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     if (stream === undefined || head.status < 200) this.#receiver.guard.spend();
     if (stream === undefined) return;
     this.path.noteAnswer(stream.startedAtMs);
-    if (head.status >= 200 && ++this.#streamsAnswered === 1) {
-      this.#owner.requestLimit.noteServer(head.headers.get("server"));
-    }
+    this.#abandonment.onHead(head);
     stream.receiveHead(head, endStream);
   }
 
@@ -440,21 +436,9 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
       stream.fail(new TransportError("GOAWAY", message, { retrySafe: true, http2Code }));
     }
     if (this.#state !== "draining") return;
-    if (http2Code === HTTP2_ERROR.NO_ERROR) this.#goawayTimer ??= this.#pingIfSilent();
-    else if (http2Code === HTTP2_ERROR.PROTOCOL_ERROR && this.#goawayTimer !== undefined) {
-      const taken = Math.min(this.streamsOpened, Math.ceil(lastStreamId / 2));
-      this.#owner.requestLimit.noteAbandoned({ answered: this.#streamsAnswered, taken });
-      this.#fail(abandonedConnectionError(taken));
-    }
-  }
-
-  /** The ping has no deadline, since a peer may be busy with its last streams. */
-  #pingIfSilent(): ScheduledCall {
-    const { heardAtMs } = this.path;
-    return systemScheduler.after(GOAWAY_SILENCE_MS, () => {
-      if (this.path.heardAtMs > heardAtMs || this.#options.pingPauseMs > 0) return;
-      this.#sendControl(FRAME.PING, 0, Buffer.alloc(8));
-    });
+    const taken = Math.min(this.streamsOpened, Math.ceil(lastStreamId / 2));
+    const abandoned = this.#abandonment.onGoaway(http2Code, taken);
+    if (abandoned !== undefined) this.#fail(abandoned);
   }
 
   onWindowUpdate(streamId: number, increment: number): void {
@@ -544,22 +528,6 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     }
   }
 
-  #onSocketClosed(): void {
-    if (this.#state === "closed") return;
-    const cause = this.#socketError;
-    if (cause instanceof TransportError) {
-      this.#fail(cause);
-      return;
-    }
-    const isConnecting = this.#state === "connecting";
-    const detail = cause === undefined ? "peer closed it" : describeNetworkError(cause);
-    const code: TransportErrorCode = isConnecting ? "CONNECT_FAILED" : "CONNECTION_LOST";
-    const message = isConnecting
-      ? `Connection to the deployment could not be opened: ${detail}`
-      : `Connection to the deployment was lost: ${detail}`;
-    this.#fail(new TransportError(code, message, { retrySafe: isConnecting, cause }));
-  }
-
   #drain(): void {
     if (this.#state !== "ready") return;
     this.#state = "draining";
@@ -581,7 +549,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     const wasConnecting = this.#state === "connecting";
     this.#state = "closed";
     this.#connectTimer.cancel();
-    this.#goawayTimer?.cancel();
+    this.#abandonment.stop();
     this.#keepAlive.stop();
     this.#parser.stop();
     this.#waiting.clear();

@@ -152,6 +152,11 @@ export class KeepAlive {
     this.#deadline = backgroundScheduler.after(this.#timeoutMs, () => this.#onDeadline());
   }
 
+  /** Sends a ping whose acknowledgement is ignored, unless the peer limits pings. */
+  pingWithoutDeadline(): void {
+    if (this.#pingPauseMs === 0) this.#sendPing(Buffer.alloc(8));
+  }
+
   /** Records that bytes have arrived. */
   heard(): void {
     this.heardAtMs = this.#nowMs();

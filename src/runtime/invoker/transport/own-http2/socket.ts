@@ -14,7 +14,7 @@ import type { ByteSocket } from "#http2/socket-writer";
 import { checkedDnsLookupOption } from "../address-guard.ts";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import { connectToProxy, isForwardingProxy, ProxyTunnel } from "../proxy-tunnel.ts";
-import { TransportError } from "../transport.ts";
+import { describeNetworkError, TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 
 /** Size of one socket read. The buffer is reused, so each connection allocates this once. */
@@ -122,4 +122,15 @@ function alpnError(socket: TLSSocket): TransportError | undefined {
   if (socket.alpnProtocol === "h2") return undefined;
   const message = "Deployment does not offer HTTP/2 over TLS; register it with use_http_11";
   return new TransportError("ALPN_MISMATCH", message, { retrySafe: true });
+}
+
+/** Returns the error for the streams of a closed socket. `cause` is the socket's last error. */
+export function closedSocketError(cause: Error | undefined, isConnecting: boolean): TransportError {
+  if (cause instanceof TransportError) return cause;
+  const detail = cause === undefined ? "peer closed it" : describeNetworkError(cause);
+  const code = isConnecting ? "CONNECT_FAILED" : "CONNECTION_LOST";
+  const message = isConnecting
+    ? `Connection to the deployment could not be opened: ${detail}`
+    : `Connection to the deployment was lost: ${detail}`;
+  return new TransportError(code, message, { retrySafe: isConnecting, cause });
 }
