@@ -1,7 +1,7 @@
 // A program that was written against a release keeps working: its commands, abbreviations, flags,
 // settings, routes and exports are still there. `released.txt` is recorded from the releases
-// 2a67fc5, 610430f, 3d3df94b and 68737377 by `record.ts`. Mend the code when this fails, never
-// that file.
+// 2a67fc5, 610430f, 3d3df94b, 68737377 and f9c0bc87 by `record.ts`. Mend the code when this fails,
+// never that file.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { findIgnoredKey } from "#platform/config/foreign-keys";
