@@ -62,7 +62,8 @@ function writeManual(): void {
 
 async function checkSources(): Promise<void> {
   const sources = [join(LIBRARY, "stet"), TESTS, MANUAL];
-  const all = [...sources, ...TEMPLATES.map(sourcesOf)];
+  const chapters = join(ROOT, "test", "simulation", "stored-data", "libraries");
+  const all = [...sources, chapters, ...TEMPLATES.map(sourcesOf)];
   const ruff = [
     "--config",
     join(HERE, "ruff.toml"),

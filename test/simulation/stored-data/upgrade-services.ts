@@ -96,7 +96,7 @@ function retried(isFixed: boolean) {
   const HOUR = { hours: 1 };
   const pay = async (context: restate.Context, options: restate.RunOptions<string>) => {
     const before = await context.run("before", () => (isFixed ? "again" : "before"));
-    const charge = () => (isFixed ? "paid" : Promise.reject(new Error("the bank is away")));
+    const charge = async () => (isFixed ? "paid" : Promise.reject(new Error("the bank is away")));
     return `${before} and ${await context.run("charge", charge, options)}`;
   };
   const retryPolicy = { initialInterval: HOUR, maxInterval: HOUR, maxAttempts: 2 };
