@@ -5,7 +5,7 @@ import { Pairs } from "./product/pairs.ts";
 import { ProductSimulation } from "./product/product-simulation.ts";
 
 /** `make sim ARGS=--cover` prints new ones when the table of features has changed. */
-const SEEDS = [2200, 1192, 16, 1494, 622, 1669, 1895, 2897, 2904];
+const SEEDS = [2500, 2616, 186, 1844, 19, 1822, 1297, 1895, 195];
 
 test("the seeds combine every pair of features", () => {
   const pairs = new Pairs();
@@ -15,13 +15,17 @@ test("the seeds combine every pair of features", () => {
   expect(pairs.missing).toEqual([]);
 });
 
-test.each(SEEDS)("seed %i keeps its limits, and no call waits without a reason", async (seed) => {
-  const { successes, waiting } = await new ProductSimulation(seed).run();
+// The first seed has all features and takes longest. It runs last, so that a failure shows early.
+test.each(SEEDS.toReversed())(
+  "seed %i keeps its limits, and no call waits without a reason",
+  async (seed) => {
+    const { successes, waiting } = await new ProductSimulation(seed).run();
 
-  // The run is worth something.
-  expect(successes).toBeGreaterThan(0);
-  if (seed === SEEDS[0]) expect(waiting).toBeGreaterThan(0);
-});
+    // The run is worth something.
+    expect(successes).toBeGreaterThan(0);
+    if (seed === SEEDS[0]) expect(waiting).toBeGreaterThan(0);
+  },
+);
 
 test("a seed replays", async () => {
   const first = await new ProductSimulation(1396).run();

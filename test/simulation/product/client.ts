@@ -8,6 +8,7 @@ export async function start(run: Run, call: Call): Promise<void> {
   const { job } = call;
   const features = run.plan.features.filter(({ name }) => job.features.has(name));
   const way = features.find(({ enter }) => enter !== undefined);
+  if (way === undefined) call.sentMs ??= run.world.nowMs;
   if (way !== undefined) await way.enter?.(run, call);
   else if (job.mode === "call") return awaitOutcome(run, call, request(run, job, "call"));
   else {
@@ -93,7 +94,7 @@ export function isPossible(run: Run, call: Call, { status, text }: Outcome): boo
       const names = [JSON.parse(text)].flat().map(({ name }) => name);
       const isShared = job.group === "debounce" || job.group === "join" || job.group === "next";
       const runs = (isShared ? mates : [call]).filter(({ finishedAs }) => finishedAs !== undefined);
-      return runs.some((each) => `${names}` === each.job.name);
+      return runs.some((each) => `${names}` === each.job.name && !isStale(run, call, each));
     }
     case 422:
       return mates.some(({ job: { name } }) => text.includes(`${name} is declined`));
@@ -108,6 +109,12 @@ export function isPossible(run: Run, call: Call, { status, text }: Outcome): boo
     default:
       return false;
   }
+}
+
+/** A debounce and `next` miss no change: the run for a call starts after that call was sent. */
+function isStale(run: Run, { job, sentMs = 0 }: Call, runner: Call): boolean {
+  const hasRunAnew = run.isRestored || runner.operations.has("restart-as-new");
+  return job.group !== "join" && !hasRunAnew && (runner.startedMs ?? sentMs) < sentMs;
 }
 
 /** Stet keeps the refusal of a plain send as its result, unless a client has been sent it. */

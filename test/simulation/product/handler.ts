@@ -1,4 +1,5 @@
 /** The handler of all jobs. It writes down each use of a limit, and takes the steps of features. */
+import { isDeepStrictEqual } from "node:util";
 import {
   type Awaited,
   type Handler,
@@ -6,7 +7,17 @@ import {
   TerminalError,
 } from "../nodes/sim-attempt.ts";
 import { mayBeStopped } from "./client.ts";
-import { type Call, LONG_MS, MODEL, objectOf, pathOf, resultOf, slotsOf, targetOf } from "./job.ts";
+import {
+  type Call,
+  inputOf,
+  LONG_MS,
+  MODEL,
+  objectOf,
+  pathOf,
+  resultOf,
+  slotsOf,
+  targetOf,
+} from "./job.ts";
 import type { Run } from "./run.ts";
 import type { Use } from "./use-ledger.ts";
 
@@ -29,6 +40,14 @@ async function handle(run: Run, attempt: SimAttempt, input: unknown): Promise<un
   const calls = [input].flat().map((each) => run.callOf((each as { name: string }).name));
   const first = calls[0] as Call;
   for (const call of calls) noteAttempt(run, call, attempt, first);
+  if (
+    !isDeepStrictEqual(
+      [input].flat(),
+      calls.flatMap(({ job }) => inputOf(job)),
+    )
+  ) {
+    throw new Error(`The input of ${first.job.name} has changed`);
+  }
   attempt.followsSdk = true;
   attempt.isPatient = first.job.isPatient;
   try {
@@ -84,6 +103,7 @@ function noteAttempt(run: Run, call: Call, attempt: SimAttempt, first: Call): vo
   }
   if (job.group !== "batch" && !isOwn && !isRestarted) call.id = attempt.invocationId;
   call.attempts++;
+  call.startedMs ??= run.world.nowMs;
   call.lastPath = attempt.path;
   run.activeAtMs = run.world.nowMs;
 }

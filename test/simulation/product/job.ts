@@ -39,6 +39,10 @@ export interface Job {
   /** After a cancellation, its handler sleeps for `LONG_MS`. */
   lingers: boolean;
   child?: Job;
+  /** How its handler opens the writer of a stream, and how it ends that writer. */
+  writer?: { readonly keeps: boolean; readonly ending: "commit" | "abandon" | "leave" };
+  /** The bytes of its values, beside those that every call has. */
+  sizes?: Readonly<Record<"input" | "state" | "result" | "message", number>>;
 }
 
 export type GroupMode = "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
@@ -51,6 +55,10 @@ export interface Call {
   outcome?: Outcome | undefined;
   /** A client waits for its outcome. */
   isAwaited?: boolean;
+  /** When its client has first sent it over HTTP. */
+  sentMs?: number;
+  /** When an attempt has first reached its handler. */
+  startedMs?: number;
   /** Attempts that have reached its handler. */
   attempts: number;
   /** The invocation that has last come to the end of its handler. */
@@ -82,6 +90,7 @@ export const RESERVED_CREDITS = 1_000_000;
 export const MODEL = "model/{tenant}";
 /** Every input has it, and no name does: where it can be read, contents are not encrypted. */
 export const MARK = "hush-hush";
+const TEXT_PART_BYTES = 1_000;
 
 export function jobOf(name: string, more: Partial<Job> = {}): Job {
   return {
@@ -127,9 +136,17 @@ export function routeOf(job: Job): string {
   return [service, ...(key === undefined ? [] : [key]), handler].join("/");
 }
 
-export function inputOf({ name, tenant, tokens, words, group }: Job): object {
-  const input = { name, tenant, tokens, words, note: MARK };
+export function inputOf({ name, tenant, tokens, words, group, sizes }: Job): object {
+  const text = sizes && textOf(name, sizes.input);
+  const input = { name, tenant, tokens, words, note: MARK, ...(text && { text }) };
   return group === "batch" ? [input] : input;
+}
+
+/** A text of that size. Each part has the name and its own position, so no part can stand in. */
+export function textOf(name: string, bytes: number): string {
+  const partOf = (_: unknown, at: number) => `${name} ${at}`.padEnd(TEXT_PART_BYTES, ".");
+  const length = Math.ceil(bytes / TEXT_PART_BYTES);
+  return Array.from({ length }, partOf).join("").slice(0, bytes);
 }
 
 /** What a job has used, which is also its result. */

@@ -5,7 +5,7 @@ import { Plan } from "./plan.ts";
 /** `seedsForAllPairs` chooses among so many seeds. */
 const CANDIDATES = 3_000;
 /** It has all features, and each of them shapes a call, which leaves only pairs within calls. */
-const FULL_SEED = 2_200;
+const FULL_SEED = 2_500;
 /** Each pair as a number, from the positions of its features in the table. */
 const ALL = FEATURES.flatMap((_, row) => FEATURES.slice(0, row).map((_, at) => pairOf(row, at)));
 /** The pairs that only count when they shape the same call. */

@@ -9,6 +9,7 @@ export interface Rule {
   readonly rates?: readonly string[];
   readonly burst?: readonly string[];
   readonly budgets?: readonly string[];
+  readonly when_spent?: "refuse";
   readonly hold?: "until-end";
   readonly weight?: number;
   readonly max_waiting?: number;
@@ -23,6 +24,12 @@ type Metadata = Readonly<Record<string, string>>;
 export const CREDITS = "1000000000000credits/1mo";
 export const TRAFFIC_MS = 3_000;
 const JOBS = 24;
+const BURST_JOBS = 8;
+/** The features that shape the calls of the burst. With these, a call ends without any help. */
+const OF_BURST = [
+  ...["scopes", "limit keys", "stet.limit", "short forms", "permits", "priorities", "keys"],
+  ...["streams", "sizes", "debounce", "batch", "join", "next"],
+];
 /** The multiples of this seed have all features. */
 const FULL_EVERY = 100;
 const DAY_MS = 86_400_000;
@@ -31,6 +38,8 @@ const DAY_MS = 86_400_000;
 export class Plan {
   readonly features: readonly Feature[];
   readonly jobs: Job[] = [];
+  /** The calls that arrive at one moment, when all others have ended. */
+  readonly burst: Job[] = [];
   readonly rules = new Map<string, Rule>();
   /** The metadata of each service, and of its handlers by their names. */
   readonly #services = new Map<string, { metadata: Metadata; handlers: Map<string, Metadata> }>();
@@ -62,6 +71,10 @@ export class Plan {
       const earlier = this.jobs.filter(({ tenant, isScoped }) => isScoped && tenant === job.tenant);
       if (job.isScoped) job.idempotencyKey = `${earlier.length}`;
       this.jobs.push(job);
+    }
+    const inBurst = this.features.filter(({ name }) => OF_BURST.includes(name));
+    for (let i = 0; i < BURST_JOBS; i++) {
+      this.burst.push(this.draw(`burst${i}`, inBurst, { mode: "call", takesMs: 1 }));
     }
   }
 

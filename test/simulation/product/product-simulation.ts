@@ -21,7 +21,7 @@ import { FEATURES } from "./features/index.ts";
 import { jobOf, LONG_MS, underModel } from "./job.ts";
 import { CREDITS, Plan } from "./plan.ts";
 import { awaitRest, unfinished } from "./rest.ts";
-import { RECOVERY_MS, Run } from "./run.ts";
+import { BUSY_MS_MAX, RECOVERY_MS, Run } from "./run.ts";
 
 /** What a run amounted to. */
 export interface ProductReport {
@@ -47,13 +47,15 @@ const LEFT_OVER = [
 ] as RowLayout<string, unknown>[];
 /** In the end, an operator ends all that waits by design, in so many rounds at most. */
 const ROUNDS_MAX = 40;
+/** Shorter than the timeouts of an attempt, which would help a call along. */
+const SILENCE_MS_MAX = 30_000;
 
 /**
  * Whole nodes with about half of all features at once; `features/index.ts` has the table of them.
  * Tenants call, operators interfere and nodes fail. Then, before any rule is raised, each call that
  * has not ended needs a reason that the ledger bears out, and the calls of probes have to get
- * through. At last all limits are lifted, everything ends, and the ledgers are checked. Clocks stay
- * right, since a rate is only as true as they are.
+ * through. Then all limits are lifted and everything ends, also a last burst that silence follows.
+ * At last the ledgers are checked. Clocks stay right, since a rate is only as true as they are.
  */
 export class ProductSimulation {
   readonly plan: Plan;
@@ -115,6 +117,7 @@ async function play(run: Run): Promise<number> {
   await awaitRest(run, "after the probes");
 
   await finishAll(run);
+  await burstThenSilence(run);
   for (const feature of features) await feature.check?.(run);
   // Rules that change never allow more than those of the plan.
   for (const ledger of run.ledgers) ledger.checkRules(rules);
@@ -143,6 +146,23 @@ async function finishAll(run: Run): Promise<void> {
     }
     await awaitRest(run, "when the limits are lifted");
   }
+}
+
+/**
+ * Steady load hides a lost wake-up, since the next request wakes what waits. So clients call at one
+ * moment, and then nobody sends anything, not even a query, until every call has ended.
+ */
+async function burstThenSilence(run: Run): Promise<void> {
+  const { world, plan } = run;
+  run.log("a burst begins");
+  const calls = plan.burst.map((job) => run.add(job));
+  for (const call of calls) run.begin(start(run, call));
+  const open = () => calls.filter(({ outcome }) => outcome === undefined);
+  const startMs = world.nowMs;
+  const isIdle = () => world.nowMs > Math.max(startMs, run.activeAtMs) + SILENCE_MS_MAX;
+  await run.until(() => open().length === 0 || isIdle(), "a burst ends", BUSY_MS_MAX);
+  if (open().length === 0) return;
+  throw new Error(`In the silence after a burst, ${open().map(({ job }) => job.name)} never end`);
 }
 
 /** No invocation, message, lock, timer or row of a limit is left. This alone reads the tables. */

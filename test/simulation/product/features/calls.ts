@@ -27,7 +27,8 @@ export const CALL_FEATURES: readonly Feature[] = [
     },
     handlers: () => ({
       "Carts/archive": async (attempt) => {
-        if ((await attempt.get("calls")) === undefined) throw new Error("The state is gone early");
+        const state = (await attempt.get("calls")) ?? (await attempt.get("history"));
+        if (state === undefined) throw new Error("The state is gone early");
       },
     }),
     async check(run) {

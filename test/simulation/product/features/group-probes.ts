@@ -5,14 +5,13 @@ import type { Feature } from "../feature.ts";
 import { CANCELLED, isTerminal } from "../handler.ts";
 import { LONG_MS } from "../job.ts";
 import { readView } from "../rest.ts";
-import type { Answer, Run } from "../run.ts";
+import type { Run } from "../run.ts";
+import { ARRIVAL_MS, post } from "../scene.ts";
 
 type Probes = Required<Pick<Feature, "prepare" | "handlers" | "probe">>;
 
 const PAGES = 5;
 const TOKENS_PER_SECOND = 100;
-/** After this time, a call has reached its group or limit, so the next one cannot overtake it. */
-const ARRIVAL_MS = 200;
 
 export const DEBOUNCE_PROBES: Probes = {
   prepare(plan) {
@@ -141,14 +140,8 @@ async function expectNotes(run: Run, book: string, expected: readonly unknown[])
   if (`${read()}` !== `${expected}`) throw new Error(`${read()} have run, and not ${expected}`);
 }
 
-/** The input is also the idempotency key. */
-function request(run: Run, path: string, json: unknown, more = {}): Promise<Answer> {
-  const headers = { "idempotency-key": JSON.stringify(json), ...more };
-  return run.ask("ingress", `POST /restate/${path}`, { json, headers });
-}
-
 async function send(run: Run, route: string, json: unknown, headers = {}): Promise<string> {
-  const { text } = await run.settle(request(run, `send/${route}`, json, headers));
+  const { text } = await run.settle(post(run, `send/${route}`, json, headers));
   return JSON.parse(text).invocationId;
 }
 
@@ -202,14 +195,14 @@ async function debouncePastExpiry(run: Run): Promise<void> {
     await send(run, "Carts/idle/review", edit);
     await run.settle(run.pause(750));
   }
-  await run.settle(request(run, "call/Carts/idle/review", 3));
+  await run.settle(post(run, "call/Carts/idle/review", 3));
   await expectNotes(run, "reviews", ["opened"]);
 }
 
 /** Any two of four calls fit the rate, and no three do. */
 async function exceedRate(run: Run): Promise<void> {
   const costs = [41, 42, 43, 44];
-  const calls = costs.map((cost) => request(run, "call/Texts/embed", [cost]));
+  const calls = costs.map((cost) => post(run, "call/Texts/embed", [cost]));
   const results = (await run.settle(Promise.all(calls))).map(({ text }) => text);
   if (`${results}` !== `${costs.map((cost) => `[${cost}]`)}`) {
     throw new Error(`The calls of a batch that is too costly get ${results}`);
@@ -220,7 +213,7 @@ async function exceedRate(run: Run): Promise<void> {
 /** Clients repeat a call that was replaced while it ran, and one that never started. */
 async function repeatReplacedCalls(run: Run): Promise<void> {
   const ask = async (word: string) => {
-    const { status, text } = await request(run, "call/Pages/search", word);
+    const { status, text } = await post(run, "call/Pages/search", word);
     return `${status} ${text}`;
   };
   const replaced = new Map<string, Promise<string>>();

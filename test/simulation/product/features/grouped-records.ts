@@ -1,4 +1,4 @@
-/** Records of one Kafka partition for a debounce, a batch and a refusing singleton. */
+/** Records of one Kafka partition for a debounce, a batch and singletons. */
 import type { Handler } from "../../nodes/sim-attempt.ts";
 import type { SimKafka } from "../../nodes/sim-kafka.ts";
 import { type Plan, TRAFFIC_MS } from "../plan.ts";
@@ -8,7 +8,10 @@ const GROUPS = {
   edit: { "stet.debounce": "quiet=200ms" },
   count: { "stet.batch": "max=3, max-wait=200ms" },
   sync: { "stet.singleton": "refuse" },
+  index: { "stet.singleton": "next" },
+  draw: { "stet.singleton": "replace" },
 };
+const NEWEST_WINS = ["edit", "index", "draw"];
 const NUMBERS = [1, 2, 3, 4, 5, 6];
 
 /** Each handler has a topic of its name. */
@@ -44,10 +47,14 @@ export async function checkGroupedRecords(run: Run): Promise<void> {
   const runsOf = (name: string) => [...(inputs.get(run)?.get(name)?.values() ?? [])];
   const hasRunLast = (name: string) => runsOf(name).flat().includes(NUMBERS.length);
   const hasRunAll = (name: string) => new Set(runsOf(name).flat()).size === NUMBERS.length;
-  const isDone = () => hasRunLast("edit") && hasRunAll("count") && hasRunAll("sync");
+  const isDone = () => NEWEST_WINS.every(hasRunLast) && hasRunAll("count") && hasRunAll("sync");
   await run.until(isDone, "the records for groups have run", RECOVERY_MS);
   // A restored cluster reads the records again.
   if (run.isRestored) return;
+  for (const name of ["index", "draw"]) {
+    const ran = runsOf(name).flat();
+    if (ran.some((n, i) => n <= (ran[i - 1] ?? 0))) throw new Error(`${name} has run for ${ran}`);
+  }
   const isInOrder = (list: readonly number[]) => list.every((n, i) => n === (list[0] ?? 0) + i);
   const [batches, singles] = [runsOf("count"), runsOf("sync").flat()];
   if (batches.flat().length > NUMBERS.length || !batches.every(isInOrder) || !isInOrder(singles))
