@@ -48,6 +48,10 @@ const CHECKS: readonly Check[] = [
     name: "simulated product",
     command: [SIMULATION, "--kind", "product", "--seeds", "60", "--once"],
   },
+  {
+    name: "product seeds of CI",
+    command: [...VITEST, "--bail", "1", "test/simulation/product-simulation.test.ts"],
+  },
   ...["fairness", "thaws"].map((feature) => ({
     name: `simulated ${feature}`,
     command: [SIMULATION, "--kind", "product", "--with", feature, "--seeds", "12", "--once"],
@@ -183,7 +187,7 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
   );
   const finders: string[] = [];
   // The simulation that is closest to the defect comes first: it finds most within seconds.
-  const closest = closestTo(file);
+  const closest = closestTo(defect);
   const isClosest = (check: Check): number => Number(check.name === closest);
   for (const check of checks.toSorted((left, right) => isClosest(right) - isClosest(left))) {
     const reason = await run(copy, check);
@@ -195,7 +199,8 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
   return finders;
 }
 
-function closestTo(file: string): string {
+function closestTo({ name, file }: PlantedDefect): string {
+  if (name.startsWith("product:")) return "product seeds of CI";
   if (file.includes("schedule")) return "simulated schedules";
   if (file.includes("/streams/")) return "simulated streams";
   if (/\/objects\/|merge-catalogue/.test(file)) return "simulated objects";
@@ -224,6 +229,7 @@ async function run(copy: string, { command }: Check): Promise<string | undefined
   const [status] = await once(child, "close");
   if (status === 0) return undefined;
   if (status === null) return "it does not end";
-  const telling = output.split("\n").find((line) => /^seed \d|FAIL |Error: /.test(line));
-  return (telling ?? `status ${status}`).trim().slice(0, 160);
+  // Vitest names the test in one line, and the reason in the next.
+  const [telling] = /^seed \d.*|FAIL .*\n.*|.*Error: .*/m.exec(output) ?? [`status ${status}`];
+  return telling.replace(/\s+/g, " ").trim().slice(0, 320);
 }

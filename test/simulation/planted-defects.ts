@@ -1,3 +1,5 @@
+import { PRODUCT_DEFECTS } from "./planted-product-defects.ts";
+
 /** One defect: a text of a source file, and what takes its place. */
 export interface PlantedDefect {
   readonly name: string;
@@ -509,4 +511,5 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
     from: "enqueues: true",
     to: "enqueues: false",
   },
+  ...PRODUCT_DEFECTS,
 ];
