@@ -105,7 +105,7 @@ export const PRODUCT_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "product: a small proposal behind a large one waits until the log is full again",
     file: "src/runtime/partition/leadership/proposal-backlog.ts",
-    from: "takesLarge = this.#proposeNext(this.#large);",
-    to: "[takesSmall, takesLarge] = [false, this.#proposeNext(this.#large)];",
+    from: "} while (takesSmall && this.#small.size > 0);",
+    to: "} while (false);",
   },
 ];

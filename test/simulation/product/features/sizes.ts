@@ -9,7 +9,9 @@ import { type Call, jobOf, textOf } from "../job.ts";
 import type { Run } from "../run.ts";
 
 const KIB = 1024;
-/** Larger proposals have a queue and a bound of their own. */
+/** Proposals with more payload wait in a rotation of their own. */
+const ROTATION_BYTES = 32 * KIB;
+/** The log has a bound of its own for larger records. */
 const LARGE_BYTES = 64 * KIB;
 const CHATS = 12;
 
@@ -44,10 +46,10 @@ export const SIZES: Feature = {
   step: carryValues,
 };
 
-/** The bytes around a value count too, so the sizes near the threshold are spread. */
+/** The bytes around a value count too, so the sizes near a threshold are spread. */
 function drawBytes(random: SimRandom): number {
-  const near = LARGE_BYTES + random.between(-200, 50);
-  return random.pick([0, 0, 0, 40 * KIB, near, near, 150 * KIB]);
+  const spread = random.between(-200, 50);
+  return random.pick([0, 0, 0, ROTATION_BYTES + spread, 48 * KIB, LARGE_BYTES + spread, 150 * KIB]);
 }
 
 async function carryValues(run: Run, { job }: Call, attempt: SimAttempt): Promise<void> {
