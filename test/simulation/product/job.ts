@@ -73,6 +73,8 @@ export interface Call {
   isCancelled?: boolean;
   /** The signed link that its handler waits for. */
   link?: string;
+  /** When the link is used: while the handler waits for it, or between two such waits. */
+  linkMoment?: "wait" | "sleep" | "step";
 }
 
 export type Operation = "cancel" | "kill" | "pause" | "resume" | "restart-as-new";

@@ -10,6 +10,9 @@ import type { Feature } from "../feature.ts";
 import { type Call, type Job, MARK, targetOf } from "../job.ts";
 import type { Run } from "../run.ts";
 
+/** A handler sleeps for so long between two waits, far longer than its callback takes. */
+const BETWEEN_WAITS_MS = 4_000;
+
 export const CONNECTOR_FEATURES: readonly Feature[] = [
   {
     name: "encryption",
@@ -71,8 +74,17 @@ export const CONNECTOR_FEATURES: readonly Feature[] = [
       const asked = await attempt.call({ service: "stet.links", handler: "resolve" }, about);
       const { path } = (await attempt.value(asked)) as { path: string };
       if (path.length > 200) throw new Error(`A link has ${path.length} characters`);
-      if (call.link !== path) run.begin(followLink(run, path, call));
-      call.link = path;
+      const handOut = async () => {
+        const isNew = call.link !== path;
+        call.link = path;
+        if (isNew) await followLink(run, path, call);
+      };
+      call.linkMoment ??= run.random.pick(["wait", "wait", "sleep", "step"] as const);
+      if (call.linkMoment !== "wait") await attempt.await(awaited, await attempt.sleep(100));
+      // The provider calls back before it answers the step, so no retry finds the handler waiting.
+      if (call.linkMoment === "step") await attempt.run("charge", handOut);
+      else run.begin(handOut());
+      if (call.linkMoment === "sleep") await attempt.value(await attempt.sleep(BETWEEN_WAITS_MS));
       const value = await attempt.value(awaited);
       if (value !== call.job.name) throw new Error(`The link of ${call.job.name} brings ${value}`);
     },
