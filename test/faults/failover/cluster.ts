@@ -29,6 +29,8 @@ export interface ClusterOptions {
   readonly build?: string;
   /** Extra environment of the nodes, such as NODE_OPTIONS. */
   readonly environment?: Readonly<Record<string, string>>;
+  /** Extra environment of the node with this index. */
+  readonly environmentOf?: (index: number) => Readonly<Record<string, string>>;
   /** Makes `start` resolve as soon as the processes run. */
   readonly startsUnready?: boolean;
 }
@@ -193,7 +195,7 @@ export class TestCluster extends Harness {
   }
 
   async #addNodes(): Promise<void> {
-    const { network, nodeCount, environment } = this.#options;
+    const { network, nodeCount, environment, environmentOf } = this.#options;
     const build = this.#builds.at(-1);
     const members = Array.from(
       { length: nodeCount },
@@ -202,7 +204,12 @@ export class TestCluster extends Harness {
         name: `n${index + 1}`,
         folder: this.folder,
         ...(build === undefined ? {} : { build }),
-        settings: { ...this.#settings(), ...this.#threadSettings(index), ...environment },
+        settings: {
+          ...this.#settings(),
+          ...this.#threadSettings(index),
+          ...environment,
+          ...environmentOf?.(index),
+        },
       }),
     );
     for (const [index, process] of (await this.startMembers(network, members)).entries()) {

@@ -108,7 +108,9 @@ async function stetLeaders(cluster: TestCluster): Promise<ReadonlyMap<number, nu
   const leaders = new Map<number, number>();
   for (const { partitionId, leaderNode } of partitions) {
     const name = nodes.find(({ nodeId }) => nodeId === leaderNode)?.nodeName;
-    const index = cluster.nodes.findIndex((node) => node.name === name);
+    // With worker.threads, the further nodes of the machine n1 are called n1.2, n1.3 and so on.
+    const machine = name?.split(".")[0];
+    const index = cluster.nodes.findIndex((node) => node.name === machine);
     if (index >= 0) leaders.set(partitionId, index);
   }
   return leaders;
@@ -138,7 +140,8 @@ async function isServing({ addresses }: ClusterNode): Promise<boolean> {
   return answer.ok;
 }
 
-function readStatus(cluster: TestCluster): Promise<StatusReply> {
+/** Returns the status from which `stet cluster health` finds the problems. Only for Stet. */
+export function readStatus(cluster: TestCluster): Promise<StatusReply> {
   return ask(cluster, (client) => client.call("cluster.status"));
 }
 

@@ -7,7 +7,7 @@
 
 import type { ChildProcess } from "node:child_process";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { readlinkSync } from "node:fs";
+import { readlinkSync, writeFileSync } from "node:fs";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { findServerPorts, type ServerPorts } from "../../fixtures/free-ports.ts";
@@ -37,7 +37,11 @@ export interface Network {
   close(): void;
 }
 
-const ISOLATION_FLAGS = ["--net", "--pid", "--fork", "--kill-child", "--mount-proc"];
+/** With these flags of `unshare`, a program gets its own network, mounts and process tree. */
+export const ISOLATION_FLAGS = [
+  ...(process.getuid?.() === 0 ? [] : ["--map-root-user"]),
+  ...["--net", "--pid", "--fork", "--kill-child", "--mount-proc"],
+];
 /** Nodes talk over one, clients and deployments over the other. */
 const MESH = { bridge: "mesh", prefix: "10.77.1" } as const;
 const EDGE = { bridge: "edge", prefix: "10.77.2" } as const;
@@ -55,16 +59,44 @@ const EXIT_SIGNAL_BASE = 128;
  */
 export function enterNamespaces(): number | undefined {
   if (process.env[ISOLATION_MARK] !== undefined) return undefined;
-  const flags = process.getuid?.() === 0 ? [] : ["--map-root-user"];
-  const isolate = [...flags, ...ISOLATION_FLAGS];
-  const probe = spawnSync("unshare", [...isolate, "ip", "link", "add", "probe", "type", "bridge"]);
-  if (probe.status !== 0) return undefined;
+  if (!canCreateNetworks()) return undefined;
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  const { status, signal } = spawnSync("unshare", [...isolate, ...again], {
+  const { status, signal } = spawnSync("unshare", [...ISOLATION_FLAGS, ...again], {
     stdio: "inherit",
     env: { ...process.env, [ISOLATION_MARK]: "1" },
   });
   return status ?? EXIT_SIGNAL_BASE + (signal === null ? 0 : 1);
+}
+
+export function canCreateNetworks(): boolean {
+  const addBridge = ["ip", "link", "add", "probe", "type", "bridge"];
+  return spawnSync("unshare", [...ISOLATION_FLAGS, ...addBridge]).status === 0;
+}
+
+/** The names of a network whose hosts know each other by name. */
+export interface HostNames {
+  /** Each of these gets a namespace. `NAME.mesh` is its address among the nodes. */
+  readonly hosts: readonly string[];
+  /** These names lead to the test's own process. */
+  readonly own: readonly string[];
+  /** The hosts file is written to this path. */
+  readonly file: string;
+  /** Returns the words that `wrap` puts before a command on the host with this index. */
+  launcherOf(index: number): readonly string[];
+}
+
+/** Creates a network with names. Call it only under `ISOLATION_FLAGS`: it covers `/etc/hosts`. */
+export async function createNamedNetwork(names: HostNames): Promise<Network> {
+  const { hosts, own, file } = names;
+  if (process.pid !== 1) throw new Error("Only a run in its own namespaces may replace the names");
+  const lines = hosts.flatMap((name, index) => [
+    `${EDGE.prefix}.${index + 1} ${name}`,
+    `${MESH.prefix}.${index + 1} ${name}.mesh`,
+  ]);
+  lines.push("127.0.0.1 localhost", `${EDGE.prefix}.${OUTSIDE} ${own.join(" ")}`);
+  writeFileSync(file, `${lines.join("\n")}\n`);
+  execFileSync("mount", ["--bind", file, "/etc/hosts"]);
+  return await NamespaceNetwork.create(hosts.length, names);
 }
 
 /** Creates the best network that this process may create. */
@@ -80,12 +112,14 @@ class NamespaceNetwork implements Network {
   readonly deploymentHost = `${EDGE.prefix}.${OUTSIDE}`;
   /** Processes that do nothing and keep the namespaces. */
   readonly #holders: readonly ChildProcess[];
+  readonly #names: HostNames | undefined;
 
-  private constructor(holders: readonly ChildProcess[]) {
+  private constructor(holders: readonly ChildProcess[], names: HostNames | undefined) {
     this.#holders = holders;
+    this.#names = names;
   }
 
-  static async create(nodeCount: number): Promise<NamespaceNetwork> {
+  static async create(nodeCount: number, names?: HostNames): Promise<NamespaceNetwork> {
     ip("link set lo up");
     for (const { bridge, prefix } of [MESH, EDGE]) {
       ip(`link add ${bridge} type bridge`);
@@ -105,19 +139,21 @@ class NamespaceNetwork implements Network {
       }
       ip("link set lo up", holder.pid);
     }
-    return new NamespaceNetwork(holders);
+    return new NamespaceNetwork(holders, names);
   }
 
   addresses(node: number): NodeAddresses {
+    const name = this.#names?.hosts[node];
     return {
-      node: `${MESH.prefix}.${node + 1}:5122`,
+      node: name === undefined ? `${MESH.prefix}.${node + 1}:5122` : `${name}.mesh:5122`,
       ingress: `${EDGE.prefix}.${node + 1}:8080`,
       admin: `${EDGE.prefix}.${node + 1}:9070`,
     };
   }
 
   wrap(node: number, command: readonly string[]): readonly string[] {
-    return ["nsenter", "-t", String(this.#holders[node]?.pid), "-n", "--", ...command];
+    const launcher = this.#names?.launcherOf(node) ?? [];
+    return ["nsenter", "-t", String(this.#holders[node]?.pid), "-n", "--", ...launcher, ...command];
   }
 
   /** Packets vanish: both ends keep their interfaces, and nobody is told. */
