@@ -7,11 +7,11 @@ import type { Moto } from "#fixtures/moto";
 import type { SeededRandom } from "../crash/seeded-random.ts";
 import type { DeploymentProcess } from "../failover/deployment-process.ts";
 import { PATIENCE_MS, until } from "../harness.ts";
-import { NodesClient } from "../soak/nodes-client.ts";
 import type { Runs } from "./bank.ts";
 import type { Books, Ledger } from "./ledger.ts";
 import { FeedReader, type Webhooks } from "./listeners.ts";
 import type { Machines } from "./machines.ts";
+import { NodesClient } from "./nodes-client.ts";
 import { HttpSource, type KafkaSource, type OutboxSource, type Source } from "./sources.ts";
 
 /** Then a client takes a node for frozen, and asks the next one. */

@@ -2,8 +2,8 @@
 import { randomBytes } from "node:crypto";
 import { Webhook } from "standardwebhooks";
 import type { Received, Receiver } from "#fixtures/webhooks";
-import type { NodesClient } from "../soak/nodes-client.ts";
 import type { Ledger } from "./ledger.ts";
+import type { NodesClient } from "./nodes-client.ts";
 
 /** What has reached the receiver about a transfer. */
 export interface Arrival {

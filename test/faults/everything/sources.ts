@@ -4,9 +4,9 @@ import { PASSWORD, type Postgres } from "#fixtures/postgres";
 import type { TestBroker } from "../../compat/kafka/broker.ts";
 import { USER } from "../../compat/kafka/broker-settings.ts";
 import { until } from "../harness.ts";
-import type { NodesClient } from "../soak/nodes-client.ts";
 import type { Entry, Ledger } from "./ledger.ts";
 import type { Machines } from "./machines.ts";
+import type { NodesClient } from "./nodes-client.ts";
 
 /** Between two transfers of a source: more than two shared cores carry would only fill queues. */
 const PAUSE_MS = 500;

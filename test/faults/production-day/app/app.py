@@ -1,0 +1,88 @@
+"""The handlers in Python. They behave like those of the same names in `app.ts`."""
+
+import asyncio
+import hashlib
+import os
+from datetime import timedelta
+from typing import Any
+
+import restate
+import stet
+from steps import ask_provider, counted
+
+PREFIX = os.environ["PREFIX"]
+RETRY_DELAY = timedelta(seconds=15)
+
+model = stet.limit(
+    "model",
+    concurrency=20,
+    each=stet.Rule(
+        concurrency=3, budget=stet.Budget(100_000, "tokens", per="month"), when_spent="refuse"
+    ),
+)
+shop = restate.Service(f"{PREFIX}Shop")
+assistant = stet.Service(f"{PREFIX}Assistant")
+
+
+async def step(
+    context: restate.Context, call: str, name: str, seconds: float = 0.2, failures: int = 0
+) -> None:
+    async def work() -> None:
+        await counted(context, call, name, lambda: ask_provider(call, seconds, failures))
+
+    delay = RETRY_DELAY if failures > 0 else None
+    options = restate.RunOptions(initial_retry_interval=delay, max_retry_interval=delay)
+    await context.run_typed(name, work, options)
+
+
+@shop.handler()
+async def order(context: restate.Context, request: dict) -> str:
+    await step(context, request["call"], "charge")
+    await step(context, request["call"], "ship")
+    return hashlib.sha256(request["text"].encode()).hexdigest()
+
+
+@shop.handler()
+async def job(context: restate.Context, request: dict) -> str:
+    await step(context, request["call"], "prepare")
+    await step(context, request["call"], "work", request["seconds"], request["failures"])
+    await step(context, request["call"], "report")
+    return request["call"]
+
+
+@assistant.handler()
+async def answer(context: stet.Context, request: dict[str, Any]) -> str:
+    async def speak(draft: stet.Draft[str]) -> None:
+        for word in range(request["words"]):
+            draft.append(await asyncio.sleep(0.1, str(word)))
+
+    async def work(draft: stet.Draft[str]) -> None:
+        await counted(context, request["call"], "answer", lambda: speak(draft))
+
+    stream = context.stream(request["call"])
+    await stream.run(
+        "answer",
+        work,
+        limit=model,
+        cost={"tokens": 1_000},
+        used=lambda _: {"tokens": request["tokens"]},
+        max_attempts=3,
+    )
+    await stream.close()
+    return request["call"]
+
+
+@assistant.handler()
+async def refund(context: stet.Context, request: dict[str, Any]) -> str | None:
+    async def mail(approval: stet.ApprovalRequest[str]) -> None:
+        link = approval.links["Approve"]
+        await counted(context, request["call"], "mail", lambda: asyncio.sleep(0, link))
+
+    choice = await context.approval(
+        "Refund the order?", ["Approve", "Decline"], timeout=timedelta(days=1), send=mail
+    )
+    await step(context, request["call"], "refund")
+    return choice
+
+
+app = restate.app([shop, assistant])

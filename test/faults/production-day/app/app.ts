@@ -1,0 +1,141 @@
+// The handlers in TypeScript. Each deployment serves them under its own prefix.
+import { createHash } from "node:crypto";
+import { createServer } from "node:http2";
+import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
+import * as restate from "@restatedev/restate-sdk";
+import * as stet from "stet-library";
+import { askProvider, counted } from "./steps.ts";
+
+const { PREFIX, HOST, PORT } = process.env;
+
+/** The ledger knows a call by the name that its client has given it. */
+type Input<Fields> = { readonly call: string } & Readonly<Fields>;
+
+const digest = (text: string): string => createHash("sha256").update(text).digest("hex");
+
+function step(context: restate.Context, call: string, name: string, seconds = 0.2) {
+  return context.run(name, () => counted(context, call, name, () => askProvider(call, seconds)));
+}
+
+const shop = restate.service({
+  name: `${PREFIX}Shop`,
+  handlers: {
+    order: async (context: restate.Context, { call, text }: Input<{ text: string }>) => {
+      await step(context, call, "charge");
+      await step(context, call, "ship");
+      return digest(text);
+    },
+    job: async (
+      context: restate.Context,
+      { call, seconds, failures }: Input<{ seconds: number; failures: number }>,
+    ) => {
+      await step(context, call, "prepare");
+      const work = () => counted(context, call, "work", () => askProvider(call, seconds, failures));
+      const delays = { initialRetryInterval: { seconds: 15 }, maxRetryInterval: { seconds: 15 } };
+      await context.run("work", work, failures > 0 ? delays : {});
+      await step(context, call, "report");
+      return call;
+    },
+    /** Records the document as a step's result, fans out over its pages, and returns it. */
+    document: async (
+      context: restate.Context,
+      { call, text, pages }: Input<{ text: string; pages: number }>,
+    ): Promise<string> => {
+      const converted = await context.run("convert", () =>
+        counted(context, call, "convert", async () => text.toUpperCase()),
+      );
+      const size = Math.ceil(converted.length / pages);
+      const client = context.serviceClient(shop);
+      const digests = await restate.RestatePromise.all(
+        Array.from({ length: pages }, (_, page) =>
+          client.page({ call: `${call}.${page}`, text: converted.substr(page * size, size) }),
+        ),
+      );
+      return `${digests.join()}\n${converted}`;
+    },
+    page: async (context: restate.Context, { call, text }: Input<{ text: string }>) => {
+      await step(context, call, "index");
+      return digest(text);
+    },
+  },
+});
+
+const chat = restate.object({
+  name: `${PREFIX}Chat`,
+  handlers: {
+    /** Saves a history of `bytes`, runs a step, and returns the digest of the history before. */
+    turn: async (context: restate.ObjectContext, { call, bytes }: Input<{ bytes: number }>) => {
+      const before = (await context.get<string>("history")) ?? "";
+      context.set("history", before.padEnd(bytes, call));
+      await step(context, call, "reply");
+      return digest(before);
+    },
+  },
+});
+
+const counter = restate.object({
+  name: `${PREFIX}Counter`,
+  handlers: {
+    add: async (context: restate.ObjectContext) => {
+      const count = ((await context.get<number>("count")) ?? 0) + 1;
+      context.set("count", count);
+      return count;
+    },
+  },
+});
+
+const contract = restate.workflow({
+  name: `${PREFIX}Contract`,
+  handlers: {
+    run: async (context: restate.WorkflowContext, { call }: Input<object>) => {
+      await step(context, call, "draft");
+      const signature = await context.promise<string>("signature");
+      await step(context, call, "file");
+      return signature;
+    },
+    sign: async (context: restate.WorkflowSharedContext, { call }: Input<object>) => {
+      await context.promise<string>("signature").resolve(call);
+      return call;
+    },
+  },
+});
+
+const model = stet.limit("model", {
+  concurrency: 20,
+  each: { concurrency: 3, budget: { tokens: 100_000, per: "month" }, whenSpent: "refuse" },
+});
+
+const assistant = stet.service({
+  name: `${PREFIX}Assistant`,
+  handlers: {
+    answer: async (context, { call, words, tokens }: Input<{ words: number; tokens: number }>) => {
+      const stream = context.stream(call);
+      const speak = async (draft: stet.Draft<string>): Promise<void> => {
+        for (let word = 0; word < words; word++) draft.append(await sleep(100, `${word}`));
+      };
+      await stream.run("answer", (draft) => counted(context, call, "answer", () => speak(draft)), {
+        limit: model,
+        cost: { tokens: 1_000 },
+        used: () => ({ tokens }),
+        maxRetryAttempts: 3,
+      });
+      await stream.close();
+      return call;
+    },
+    refund: async (context, { call }: Input<object>) => {
+      const choice = await context.approval({
+        title: "Refund the order?",
+        choices: ["Approve", "Decline"],
+        timeout: { days: 1 },
+        send: ({ links }) => counted(context, call, "mail", async () => links.Approve),
+      });
+      await step(context, call, "refund");
+      return choice;
+    },
+  },
+});
+
+const services = [shop, chat, counter, contract, assistant];
+const handler = restate.createEndpointHandler({ services, logger: () => {} });
+createServer(handler).listen(Number(PORT), HOST);

@@ -1,0 +1,51 @@
+"""The paid work of the handlers. Each start and end goes into the ledger, as in `steps.ts`."""
+
+import asyncio
+import json
+import os
+import time
+import uuid
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import TypeVar
+
+import restate
+
+LEDGER = os.environ["LEDGER"]
+T = TypeVar("T")
+
+
+class PlannedFailure(Exception):
+    pass
+
+
+async def counted(
+    context: restate.Context, call: str, step: str, work: Callable[[], Awaitable[T]]
+) -> T:
+    """Does `work` as one run of a step. Call it inside the step, so that a replay does not count."""
+    run = str(uuid.uuid4())
+
+    def write(**entry: object) -> None:
+        line = json.dumps({"run": run, "atMs": int(time.time() * 1000), **entry})
+        with open(LEDGER, "ab", buffering=0) as ledger:
+            ledger.write(f"{line}\n".encode())
+
+    via = dict(context.request().attempt_headers).get("stet-ingress-url")
+    write(kind="start", call=call, step=step, worker=os.environ["WORKER"], via=via)
+    try:
+        result = await work()
+    except BaseException as error:
+        write(kind="refused" if isinstance(error, PlannedFailure) else "failed", note=repr(error))
+        raise
+    write(kind="done", note=result)
+    return result
+
+
+async def ask_provider(call: str, seconds: float, failures: int = 0) -> None:
+    """Takes its time, and refuses the first `failures` requests of a call."""
+    await asyncio.sleep(seconds)
+    for failure in range(failures):
+        mark = Path(f"{LEDGER}.{call}.{failure}")
+        if not mark.exists():
+            mark.touch()
+            raise PlannedFailure("The provider is busy")

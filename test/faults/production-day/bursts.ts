@@ -1,0 +1,118 @@
+/** The load of the day: which users come together, and how many. */
+import type { SeededRandom } from "../crash/seeded-random.ts";
+import type { Client } from "./client.ts";
+import * as users from "./users.ts";
+import { DEPLOYMENTS, type Deployment } from "./workers.ts";
+
+const { balanced, dialled, python, pythonDialled } = DEPLOYMENTS;
+const ALL = [balanced, dialled, python, pythonDialled];
+/** This many users at a time draft or sign the contracts. */
+const CLERKS = 50;
+
+/** Starts the users of one event. A short day has fewer of them, with the same sizes and times. */
+export class Bursts {
+  readonly #client: Client;
+  readonly #random: SeededRandom;
+  readonly #label: string;
+  readonly #scale: number;
+  #users = 0;
+
+  /** @param label makes the names of users and tenants unique within the day */
+  constructor(client: Client, random: SeededRandom, label: string, isShort: boolean) {
+    this.#client = client;
+    this.#random = random;
+    this.#label = label;
+    this.#scale = isShort ? 1 : 4;
+  }
+
+  /** Starts the work that is under way when the event strikes. */
+  long(): void {
+    this.#start("job40", [balanced], 6, (user) => users.job(user, 40));
+    this.#start("retry", ALL, 1, (user) => users.job(user, 0.2, 2));
+    // A short day cannot wait for a worker's return and then for 40 s more.
+    if (this.#scale === 1) return;
+    this.#start("job40", [dialled, python, pythonDialled], 1, (user) => users.job(user, 40));
+  }
+
+  /** Starts some users of every kind. */
+  mixed(): void {
+    const random = this.#random;
+    const between = (low: number, high: number) => random.between(low, high);
+    this.#start("order", ALL, 3, (user) => users.order(user, 3));
+    this.#start("job10", ALL, 2, (user) => users.job(user, 10));
+    this.#start("impatient", [balanced], 1, users.impatientJob);
+    this.#start("chat", [balanced, dialled], 2, (user) =>
+      users.chat(user, [between(100_000, 300_000), between(300_000, 500_000)]),
+    );
+    this.#start("document", [random.pick([balanced, dialled])], 1, (user) =>
+      users.upload(user, between(2_000_000, 5_000_000), 16),
+    );
+    if (!this.#client.site.isStet) return;
+    const tenant = () => `${this.#label}-t${between(1, 2 * this.#scale)}`;
+    this.#start("answer", ALL, 2, (user) =>
+      users.ask({ ...user, tenant: tenant() }, between(20, 80)),
+    );
+    this.#start("refund", ALL, 1, (user) =>
+      users.refund({ ...user, tenant: tenant() }, between(1_000, 10_000)),
+    );
+    this.#start("spender", [random.pick(ALL)], 1, (user) =>
+      users.overspend({ ...user, tenant: user.name }),
+    );
+  }
+
+  /** One tenant's 40 chats each save 500 kB at once, which is more than a partition's log takes. */
+  chats(): void {
+    const tenant = `${this.#label}-chats`;
+    this.#startExactly("burst", [balanced], 40, (user) =>
+      users.chat({ ...user, tenant }, [500_000]),
+    );
+  }
+
+  /**
+   * One tenant imports 1,200 orders with each worker in Python. They all come from one node, so one
+   * connection carries more than the 1,000 requests after which Hypercorn gives it up by default.
+   */
+  imports(): void {
+    const tenant = `${this.#label}-import`;
+    // The callers are out of step, so that some are in mid-step at any request.
+    this.#startExactly("import", [python, pythonDialled], 60, async (user) => {
+      await this.#client.pause(this.#random.between(0, 400));
+      await users.order({ ...user, tenant }, 20);
+    });
+  }
+
+  /** Uploads a document just below the largest message that a server takes by default. */
+  hugeDocument(): void {
+    this.#startExactly("huge", [balanced], 1, (user) => users.upload(user, 30_000_000, 16));
+  }
+
+  /** Drafts or signs the contracts that wait all day. */
+  contracts(act: (client: Client, call: string) => Promise<void>, count: number): void {
+    let next = 0;
+    this.#startExactly("clerk", [balanced], CLERKS, async ({ client }) => {
+      while (next < count) await act(client, `contract-${next++}`);
+    });
+  }
+
+  #start(...[kind, deployments, count, act]: Users): void {
+    this.#startExactly(kind, deployments, count * this.#scale, act);
+  }
+
+  #startExactly(...[kind, deployments, count, act]: Users): void {
+    const client = this.#client;
+    for (const deployment of deployments) {
+      for (let started = 0; started < count; started++) {
+        const name = `${this.#label}-${deployment.prefix}-${kind}-${this.#users++}`;
+        client.start(() => act({ client, deployment, name }));
+      }
+    }
+  }
+}
+
+/** `count` users come to each of the deployments. */
+type Users = [
+  kind: string,
+  deployments: readonly Deployment[],
+  count: number,
+  act: (user: users.User) => Promise<void>,
+];

@@ -1,0 +1,101 @@
+/** The events of the day. To add one, add an entry to `EVENTS`. */
+import type { SeededRandom } from "../crash/seeded-random.ts";
+import type { Diagnosis } from "./health.ts";
+import type { Site } from "./site.ts";
+import { DEPLOYMENTS } from "./workers.ts";
+
+export interface Scene {
+  readonly site: Site;
+  readonly random: SeededRandom;
+  /** Tells what health has to say from now until the repair. Without it, `healthy` is right. */
+  expect(diagnosis: Diagnosis): void;
+}
+
+/** The names of the calls that began before `strike` returned, and after that. */
+export interface Calls {
+  readonly earlier: readonly string[];
+  readonly later: readonly string[];
+}
+
+export interface Aftermath {
+  /** Says in a few words what has happened. */
+  readonly summary: string;
+  /** Ends the fault, under load. It is called once health has named the cause. */
+  repair?(): Promise<unknown>;
+  /** Is called when all calls have ended. Returns what the event itself has found wrong. */
+  finish?(calls: Calls): Promise<readonly string[]>;
+}
+
+export interface DayEvent {
+  readonly name: string;
+  /** Set this if the oracle cannot run the event. */
+  readonly needsStet?: true;
+  /** Set this to leave the event out of a short day. */
+  readonly isLong?: true;
+  /** Is called while steps of all lengths run. */
+  strike(scene: Scene): Promise<Aftermath>;
+}
+
+const { balanced, dialled, python, pythonDialled } = DEPLOYMENTS;
+
+export const EVENTS: readonly DayEvent[] = [
+  { name: "nothing", strike: async () => ({ summary: "nothing happens" }) },
+  {
+    name: "killed-node",
+    async strike({ site, expect }) {
+      const node = busiest(site, site.cluster.nodes);
+      const named = `"${node.name}(?:\\.\\d+)?"\\)`;
+      expect({
+        cause: new RegExp(`^Nodes? (?:N\\d+ \\(${named},? )+(?:is|are) down`),
+        effects: new RegExp(
+          `not all replicas are there|No leader is known|metadata has no leader|${named} (?:is starting|does not report)`,
+        ),
+      });
+      return { summary: `${node.name} is killed`, repair: await site.killNode(node) };
+    },
+  },
+  {
+    // Others take over from the first worker. The second is the only one of its deployment.
+    name: "killed-worker",
+    async strike({ site, random, expect }) {
+      const alone = random.pick([dialled, python, pythonDialled]);
+      const id = await site.idOf(alone);
+      expect({ cause: new RegExp(`deployment ${id}: The deployment cannot be reached`) });
+      const workers = [busiest(site, site.workersOf(balanced)), ...site.workersOf(alone)];
+      const restarts = await Promise.all(workers.map((worker) => site.killWorker(worker)));
+      return {
+        summary: `${workers.map(({ name }) => name).join(" and ")} are killed`,
+        repair: () => Promise.all(restarts.map((restart) => restart())),
+      };
+    },
+  },
+  {
+    name: "new-deployment",
+    async strike({ site }) {
+      const before = site.workersOf(balanced);
+      const names = (await site.deploy(balanced)).map(({ name }) => name);
+      const finish = async ({ earlier, later }: Calls): Promise<string[]> => {
+        // The contracts stay on the first version until the evening.
+        const unused = before.filter(({ options }) => options.version > 1);
+        await Promise.all(unused.map((worker) => worker.end("SIGTERM")));
+        const ranOn = (call: string, workers: readonly string[]): boolean =>
+          site.ledger.runsOf(call).some(({ worker }) => workers.includes(worker));
+        const old = before.map(({ name }) => name);
+        const moved = earlier.filter((call) => ranOn(call, old) && ranOn(call, names));
+        return [
+          ...moved.map((call) => `${call} has changed its deployment`),
+          ...later.filter((call) => ranOn(call, old)).map((call) => `${call} ran on an old worker`),
+        ];
+      };
+      return { summary: `${names.join(", ")} take the new calls`, finish };
+    },
+  },
+];
+
+/** Returns the node or worker through which the most steps run, so that a kill cuts some off. */
+function busiest<T extends { readonly name: string }>(site: Site, candidates: readonly T[]): T {
+  const running = site.ledger.running();
+  const load = ({ name }: T): number =>
+    running.filter(({ node, worker }) => node === name || worker === name).length;
+  return candidates.reduce((most, each) => (load(each) > load(most) ? each : most));
+}

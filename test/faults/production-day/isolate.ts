@@ -1,0 +1,47 @@
+/** Puts a whole run into namespaces of its own, so that it cannot reach or change the machine. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import process from "node:process";
+import { ISOLATION_MARK } from "#fixtures/loopback";
+import { UsageError } from "#fixtures/usage-error";
+import { print } from "../command.ts";
+import { canCreateNetworks, ISOLATION_FLAGS } from "../failover/network.ts";
+import { Harness } from "../harness.ts";
+
+const FOLDER = "STET_PRODUCTION_DAY_FOLDER";
+
+/**
+ * Starts a command in a session of its own, and with a higher priority where that is allowed. Real
+ * nodes and balancers share no cores with other tests, and a starved node counts as dead.
+ */
+export const WITH_PRIORITY = [
+  ...["setsid", "sh", "-c"],
+  '{ echo -5 >/proc/self/autogroup; renice -5 -p $$; } >/dev/null 2>&1; exec "$@"',
+  "sh",
+];
+
+/**
+ * Starts this program again in new namespaces, where it calls `run` with a temporary folder.
+ * Returns the exit code. The kernel ends all processes and networks in there with this process.
+ *
+ * @throws UsageError if this machine has no namespaces
+ */
+export async function isolated(run: (folder: string) => Promise<number>): Promise<number> {
+  const given = process.env[FOLDER];
+  if (given !== undefined) process.exit(await run(given));
+  if (!canCreateNetworks()) {
+    throw new UsageError("The production day needs Linux with unshare, ip and user namespaces");
+  }
+  await using harness = new Harness("production-day");
+  const { folder } = harness;
+  const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
+  const command = [...WITH_PRIORITY, "unshare", ...ISOLATION_FLAGS, ...again];
+  const child = spawn("setpriv", ["--pdeathsig=KILL", ...command], {
+    stdio: "inherit",
+    env: { ...process.env, [ISOLATION_MARK]: "1", [FOLDER]: folder, TMPDIR: folder },
+  });
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => child.kill("SIGKILL"));
+  const [code] = (await once(child, "exit")) as [number | null];
+  if (code === null) print("The run was stopped\n0 passed, 1 failed");
+  return code ?? 1;
+}

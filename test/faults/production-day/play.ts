@@ -1,0 +1,118 @@
+/** Plays one part of the day, and collects what has happened in it. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { SeededRandom } from "../crash/seeded-random.ts";
+import { countElections } from "../failover/leaders.ts";
+import { poll } from "../harness.ts";
+import { Bursts } from "./bursts.ts";
+import { Client } from "./client.ts";
+import type { DayEvent } from "./events.ts";
+import { HealthWatch } from "./health.ts";
+import { Prober } from "./prober.ts";
+import type { Outcome } from "./report.ts";
+import { insist, type Site } from "./site.ts";
+
+/** A fault lasts at least this long. The chart's probes need up to 15 s to notice a dead node. */
+const FAULT_MS = 16_000;
+
+export interface PartOptions {
+  readonly site: Site;
+  readonly random: SeededRandom;
+  readonly isShort: boolean;
+  readonly progress: (text: string) => void;
+}
+
+/** An event, or the morning or evening. Each has its own users, and is judged by itself. */
+export class Part {
+  static #count = 0;
+  readonly #label = `p${Part.#count++}`;
+  readonly #startMs = Date.now();
+  readonly #name: string;
+  readonly #options: PartOptions;
+  readonly #client: Client;
+  readonly #bursts: Bursts;
+  readonly #health: HealthWatch | undefined;
+  readonly #electionsBefore: number;
+
+  static async begin(name: string, options: PartOptions): Promise<Part> {
+    const { cluster } = options.site;
+    // Stet balances leaders a minute after a node's return, which would hit the next event.
+    await insist(() => cluster.spreadLeaders());
+    options.progress("begins");
+    return new Part(name, options, await insist(() => countElections(cluster)));
+  }
+
+  private constructor(name: string, options: PartOptions, electionsBefore: number) {
+    const { site, random, isShort } = options;
+    this.#name = name;
+    this.#options = options;
+    this.#electionsBefore = electionsBefore;
+    this.#client = new Client(site);
+    this.#bursts = new Bursts(this.#client, random.fork(), this.#label, isShort);
+    // The oracle has no command that names problems.
+    this.#health = site.isStet ? new HealthWatch(site) : undefined;
+    site.involved.clear();
+  }
+
+  /** Plays a burst, and the silence after it. */
+  async playBurst(start: (bursts: Bursts) => void): Promise<void> {
+    start(this.#bursts);
+    await this.#silence();
+  }
+
+  /** Plays a burst, the event with a second burst, its repair, silence, a third burst, silence. */
+  async playEvent(event: DayEvent): Promise<Outcome> {
+    const { site, random, progress } = this.#options;
+    const health = this.#health;
+    const prober = new Prober(this.#client, this.#label);
+    this.#bursts.long();
+    this.#bursts.mixed();
+    await poll(() => !site.ledger.running().some(({ step }) => step === "work") && "no job runs");
+    await sleep(random.between(1_000, 3_000));
+    const aftermath = await event.strike({ site, random, expect: (it) => health?.expect(it) });
+    const earlier = [...this.#client.calls];
+    progress(aftermath.summary);
+    this.#bursts.mixed();
+    await Promise.all([sleep(FAULT_MS), health?.whenNamed()]);
+    if (aftermath.repair !== undefined) {
+      progress("the repair begins");
+      await aftermath.repair();
+      await Promise.all([site.whenSettled(), health?.whenHealthyAgain()]);
+    }
+    prober.stop();
+    await this.#silence();
+    await this.playBurst((bursts) => bursts.chats());
+    const pauses = {
+      uninvolvedMs: prober.longestMs((partition) => !site.involved.has(partition)),
+      involvedMs: prober.longestMs((partition) => site.involved.has(partition)),
+    };
+    const later = this.#client.calls.slice(earlier.length);
+    const findings = await aftermath.finish?.({ earlier, later });
+    return { ...(await this.end()), pauses, ...(findings && { findings }) };
+  }
+
+  async #silence(): Promise<void> {
+    await this.#client.waitInSilence();
+    const { calls, lost, stuck } = this.#client;
+    this.#options.progress(
+      `${calls.length} calls so far, ${lost.length} lost, ${stuck.length} stuck`,
+    );
+  }
+
+  async end(): Promise<Outcome> {
+    await this.#health?.stop();
+    const { cluster, ledger, memoryBytes } = this.#options.site;
+    const { calls, resent, lost, stuck } = this.#client;
+    return {
+      name: this.#name,
+      calls: calls.length,
+      resent,
+      lost,
+      stuck,
+      starts: ledger.since(this.#startMs).length,
+      repeats: ledger.repeatsSince(this.#startMs),
+      elections: (await insist(() => countElections(cluster))) - this.#electionsBefore,
+      health: this.#health,
+      memoryBytes,
+    };
+  }
+}

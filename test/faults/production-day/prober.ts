@@ -1,0 +1,45 @@
+/** Counts up one key in each partition twice a second, and notes how long each had to wait. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { keyIn } from "../failover/keys.ts";
+import type { Client } from "./client.ts";
+import { PARTITIONS } from "./site.ts";
+import { DEPLOYMENTS } from "./workers.ts";
+
+const PAUSE_MS = 500;
+
+export class Prober {
+  readonly #longestMs: number[] = Array(PARTITIONS).fill(0);
+  #isStopped = false;
+
+  /** @param label makes the keys unique within the day */
+  constructor(client: Client, label: string) {
+    for (let partition = 0; partition < PARTITIONS; partition++) {
+      client.start(() => this.#probe(client, partition, keyIn(partition, PARTITIONS, label)));
+    }
+  }
+
+  /** Starts no more calls, since any traffic could wake calls that are stuck. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Returns the longest call among these partitions. */
+  longestMs(isIncluded: (partition: number) => boolean): number {
+    return Math.max(0, ...this.#longestMs.filter((_, partition) => isIncluded(partition)));
+  }
+
+  async #probe(client: Client, partition: number, key: string): Promise<void> {
+    const path = `/${DEPLOYMENTS.bystander.prefix}Counter/${key}/add`;
+    await sleep((partition * PAUSE_MS) / PARTITIONS);
+    for (let count = 1; !this.#isStopped; count++, await sleep(PAUSE_MS)) {
+      const [call, startMs] = [`${key}-probe-${count}`, performance.now()];
+      await client.track(call, [], async () => {
+        const found = await client.json(path, { idempotencyKey: call }).finally(() => {
+          const ms = performance.now() - startMs;
+          this.#longestMs[partition] = Math.max(ms, this.#longestMs[partition] ?? 0);
+        });
+        if (found !== count) throw new Error(`the counter is ${found}, not ${count}`);
+      });
+    }
+  }
+}

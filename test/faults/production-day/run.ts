@@ -1,0 +1,136 @@
+// `make production-day`: real sizes, slow steps and several workers, through a table of events.
+import { once } from "node:events";
+import { cpSync, globSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import process from "node:process";
+import { requireNoLostWakeUpIn } from "#fixtures/lost-wake-ups";
+import { UsageError, wholeNumber } from "#fixtures/usage-error";
+import { oneOf, print, readCommand, runMain, SEED_OPTION, sumUp } from "../command.ts";
+import { SeededRandom } from "../crash/seeded-random.ts";
+import { findMissing } from "../failover/cluster.ts";
+import { EVENTS } from "./events.ts";
+import { install, REPOSITORY } from "./install.ts";
+import { isolated } from "./isolate.ts";
+import { Part } from "./play.ts";
+import { Report } from "./report.ts";
+import { Site } from "./site.ts";
+import { draftContract, signContract } from "./users.ts";
+
+const NAMES = EVENTS.map(({ name }) => name);
+const HELP = `Usage: node test/faults/production-day/run.ts [options]
+
+Three nodes and their workers, each on a host of its own, get bursts of realistic calls while one
+event after the other strikes. README.md beside this file explains the day and its table.
+
+Options:
+  --events A,B    of ${NAMES.join(", ")} (default: all)
+  --seed N        repeats the load and the choices of a run (default: a new one)
+  --short         fewer users, with the same sizes and durations; takes 4 to 5 minutes
+  --allow-moves   counts, but passes, steps that repeat because their leader has moved
+  --minutes N     repeats the events for that long; from four rounds on, memory has to be flat
+  --threads N     nodes per machine, as worker.threads (default: 1)
+  --target NAME   stet, or oracle for what Restate can run (default: stet)
+  --build DIR     a built checkout whose server, libraries, manual and chart are used
+  --help          print this text
+
+Exit code: 0 if all checks hold, 1 if not, 2 on wrong usage. Needs Linux and Python 3.11.
+`;
+const CONTRACTS = { short: 100, full: 5_000 };
+const MEMORY_ROUNDS_MIN = 4;
+
+function readOptions() {
+  const values = readCommand(HELP, {
+    events: { type: "string" },
+    seed: SEED_OPTION,
+    short: { type: "boolean", default: false },
+    "allow-moves": { type: "boolean", default: false },
+    minutes: { type: "string", default: "0" },
+    threads: { type: "string", default: "1" },
+    target: { type: "string", default: "stet" },
+    build: { type: "string", default: REPOSITORY },
+  });
+  const target = oneOf("--target", values.target, ["stet", "oracle"]);
+  const threads = wholeNumber("--threads", values.threads, 1);
+  const named = values.events?.split(",").map((name) => oneOf("--events", name, NAMES));
+  const events = EVENTS.filter(({ name, isLong, needsStet }) => {
+    const canRun = target === "stet" || !needsStet;
+    if (!canRun && named?.includes(name)) throw new UsageError(`The oracle cannot run ${name}`);
+    return named?.includes(name) ?? (canRun && !(values.short && isLong));
+  });
+  if (target === "oracle" && threads > 1) throw new UsageError("The oracle has no --threads");
+  const missing = target === "oracle" ? findMissing(target) : undefined;
+  if (missing !== undefined) throw new UsageError(missing);
+  const seed = wholeNumber("--seed", values.seed);
+  const minutes = wholeNumber("--minutes", values.minutes);
+  return {
+    target,
+    threads,
+    events,
+    seed,
+    minutes,
+    isShort: values.short,
+    allowsMoves: values["allow-moves"],
+    build: resolve(values.build),
+  };
+}
+
+type Options = ReturnType<typeof readOptions>;
+
+function say(text: string): void {
+  print(`${process.uptime().toFixed(0).padStart(4)} s  ${text}`);
+}
+
+async function runDay(options: Options, folder: string): Promise<number> {
+  const { target, threads, seed, build, allowsMoves } = options;
+  const installation = install(build, folder);
+  say(`${target} starts; --seed ${seed} repeats this day`);
+  const report = new Report(allowsMoves);
+  const day = async (): Promise<void> =>
+    await playDay(await Site.start({ target, threads, installation, folder }), options, report);
+  const uncaught = once(process, "uncaughtException").then(([error]) => Promise.reject(error));
+  await Promise.race([day(), uncaught]).catch((error: Error) =>
+    report.check("the day runs to its end", 1, [String(error.stack)]),
+  );
+  print(`\n${report.formatTable()}\n`);
+  if (report.checks.some(({ violations }) => violations.length > 0)) {
+    keepLogs(folder, `.stet/production-day/${target}-${seed}`);
+  }
+  return sumUp(report.checks);
+}
+
+async function playDay(site: Site, options: Options, report: Report): Promise<void> {
+  const { events, seed, minutes, isShort } = options;
+  const random = new SeededRandom(seed);
+  const begin = (name: string): Promise<Part> => {
+    const progress = (text: string) => say(`${name}: ${text}`);
+    return Part.begin(name, { site, random: random.fork(), isShort, progress });
+  };
+  const contracts = isShort ? CONTRACTS.short : CONTRACTS.full;
+  const morning = await begin("morning");
+  await morning.playBurst((bursts) => bursts.contracts(draftContract, contracts));
+  await morning.playBurst((bursts) => bursts.imports());
+  if (!isShort) await morning.playBurst((bursts) => bursts.hugeDocument());
+  report.add(await morning.end());
+  let rounds = 0;
+  for (; rounds === 0 || process.uptime() < minutes * 60; rounds++) {
+    for (const event of events) report.add(await (await begin(event.name)).playEvent(event));
+  }
+  if (rounds >= MEMORY_ROUNDS_MIN) report.checkMemory();
+  const evening = await begin("evening");
+  await evening.playBurst((bursts) => bursts.contracts(signContract, contracts));
+  report.add(await evening.end());
+  // A call that only the watchdog has woken would have been stuck.
+  for (const node of site.cluster.nodes) requireNoLostWakeUpIn(node.process.log);
+}
+
+function keepLogs(folder: string, destination: string): void {
+  for (const file of globSync(["*/*.log", "logs/ledger"], { cwd: folder })) {
+    cpSync(join(folder, file), join(destination, basename(file)));
+  }
+  print(`The logs and the ledger are in ${destination}`);
+}
+
+process.exitCode = await runMain(async () => {
+  const options = readOptions();
+  return await isolated((folder) => runDay(options, folder));
+});

@@ -1,0 +1,234 @@
+/** Everything that runs during the day, and the things that an event can do to it. */
+import { execFile } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import process from "node:process";
+import { nodePids, signalMachine } from "#fixtures/machine-nodes";
+import { residentBytes } from "../../bench/process-usage.ts";
+import { type ClusterNode, type Target, TestCluster } from "../failover/cluster.ts";
+import { createNamedNetwork } from "../failover/network.ts";
+import { until } from "../harness.ts";
+import { balance, Readiness } from "./balancer.ts";
+import type { Installation } from "./install.ts";
+import { WITH_PRIORITY } from "./isolate.ts";
+import { type Crash, Ledger } from "./ledger.ts";
+import {
+  DEPLOYMENTS,
+  type Deployment,
+  DIAL_IN_SECRET,
+  HOSTS,
+  NODE_HOSTS,
+  portOf,
+  Worker,
+} from "./workers.ts";
+
+/** This is the default of Stet. The oracle gets as many. */
+export const PARTITIONS = 12;
+
+export interface SiteOptions {
+  readonly target: Target;
+  readonly threads: number;
+  readonly installation: Installation;
+  readonly folder: string;
+}
+
+/** A site lives as long as the namespaces of its run, so nothing here has to be closed. */
+export class Site {
+  readonly cluster: TestCluster;
+  readonly ledger: Ledger;
+  /** This folder has the ledger and the logs of the workers. */
+  readonly logs: string;
+  workers: readonly Worker[] = [];
+  /** The current event has hit the leaders of these partitions, so their keys are involved. */
+  readonly involved = new Set<number>();
+  /** While this is set, clients may lose connections and get a 502, 503 or 504. */
+  hasLostNode = false;
+  readonly #installation: Installation;
+  readonly #readiness: readonly Readiness[];
+
+  private constructor(cluster: TestCluster, { installation, folder }: SiteOptions) {
+    this.cluster = cluster;
+    this.#installation = installation;
+    this.logs = join(folder, "logs");
+    mkdirSync(this.logs);
+    this.ledger = new Ledger(join(this.logs, "ledger"), (url) => {
+      const node = cluster.nodes.find(({ addresses }) => url === `http://${addresses.ingress}`);
+      if (node === undefined) throw new Error(`An attempt came from ${url}, which is no node`);
+      return node.name;
+    });
+    const { startup, readiness } = installation.probes;
+    this.#readiness = cluster.nodes.map((node) => new Readiness(node, startup, readiness));
+  }
+
+  static async start(options: SiteOptions): Promise<Site> {
+    const site = new Site(await startNodes(options), options);
+    for (const [port, name] of [
+      [8080, "ingress"],
+      [9070, "admin"],
+    ] as const) {
+      await balance(port, () =>
+        site.#readiness.filter(({ isReady }) => isReady).map(({ node }) => node.addresses[name]),
+      );
+    }
+    await site.whenSettled();
+    await Promise.all(Object.values(DEPLOYMENTS).map((each) => site.deploy(each)));
+    return site;
+  }
+
+  get isStet(): boolean {
+    return this.cluster.target === "stet";
+  }
+
+  /** Returns the resident memory of all nodes. */
+  get memoryBytes(): number {
+    const pids = this.cluster.nodes.flatMap((node) => nodePids(node.process));
+    return pids.reduce((sum, pid) => sum + residentBytes(pid), 0);
+  }
+
+  /** Resolves when all replicas are up, and the balancer uses all nodes. */
+  async whenSettled(): Promise<void> {
+    await this.cluster.waitUntilSettled();
+    await until(() => this.#readiness.some(({ isReady }) => !isReady) && "a node is not ready");
+    this.hasLostNode = false;
+  }
+
+  /** Starts and registers the next version of a deployment. Its older workers keep running. */
+  async deploy(deployment: Deployment): Promise<readonly Worker[]> {
+    const version = 1 + Math.max(0, ...this.workersOf(deployment).map((it) => it.options.version));
+    // Handlers cannot dial in to the oracle, so it calls them.
+    const dialsIn = this.isStet && deployment.dialsIn === true;
+    const { logs, cluster } = this;
+    const common = { deployment, version, dialsIn, logs, network: cluster.network };
+    const workers = deployment.hosts.map(
+      (host) => new Worker({ ...common, host, installation: this.#installation }),
+    );
+    this.workers = [...this.workers, ...workers];
+    await Promise.all(workers.map((worker) => worker.start()));
+    if (dialsIn) {
+      const describe = (): string => `${deployment.prefix} has not dialled in:\n${workers[0]?.log}`;
+      await until(() => this.idOf(deployment).then(() => false as const, describe));
+    } else if (workers.length === 1) {
+      await this.#register(`http://${workers[0]?.address}`);
+    } else {
+      const ready = () => workers.filter(({ isReady }) => isReady).map(({ address }) => address);
+      await balance(portOf(version), ready);
+      await this.#register(`http://workers:${portOf(version)}`);
+    }
+    return workers;
+  }
+
+  /** Returns the id of the deployment's latest version. */
+  async idOf({ prefix }: Deployment): Promise<string> {
+    const answer = await fetch(`http://stet:9070/services/${prefix}Shop`);
+    if (!answer.ok) throw new Error(`${prefix}Shop is not registered: ${await answer.text()}`);
+    return ((await answer.json()) as { deployment_id: string }).deployment_id;
+  }
+
+  /** Returns the workers of a deployment that run, of all versions. */
+  workersOf(deployment: Deployment): readonly Worker[] {
+    return this.workers.filter((each) => each.isReady && each.options.deployment === deployment);
+  }
+
+  /** Sends SIGKILL to a node. The returned function starts it again. */
+  async killNode(node: ClusterNode): Promise<() => Promise<void>> {
+    const { index, name } = node;
+    const leaders = await insist(async () => {
+      const found = await this.cluster.leaders();
+      if (found.size < PARTITIONS) throw new Error("Not all leaders are known");
+      return found;
+    });
+    for (const [partition, leader] of leaders) if (leader === index) this.involved.add(partition);
+    this.hasLostNode = true;
+    const crash = this.#noteCrash(name);
+    signalMachine(node.process, "SIGKILL");
+    await this.cluster.exited(index);
+    return async () => {
+      crash.upMs = Date.now();
+      this.cluster.startNode(index);
+    };
+  }
+
+  /** Sends SIGKILL to a worker. The returned function starts it again. */
+  async killWorker(worker: Worker): Promise<() => Promise<void>> {
+    const crash = this.#noteCrash(worker.name);
+    await worker.end("SIGKILL");
+    return async () => {
+      crash.upMs = Date.now();
+      await worker.start();
+    };
+  }
+
+  /** Runs the command `stet`, as an operator does. */
+  stet(...words: readonly string[]): Promise<{ isOk: boolean; stdout: string; stderr: string }> {
+    const command = [join(this.#installation.build, "stet.mjs"), ...words];
+    const env = { RESTATE_ADMIN_URL: "http://stet:9070" };
+    return new Promise((resolve) => {
+      execFile(process.execPath, command, { env, cwd: this.logs }, (error, stdout, stderr) =>
+        resolve({ isOk: error === null, stdout, stderr }),
+      );
+    });
+  }
+
+  async #register(uri: string): Promise<void> {
+    if (!this.isStet) return await this.cluster.register(uri);
+    const { isOk, stderr } = await this.stet(
+      "deployments",
+      "register",
+      uri,
+      "--apply-rules",
+      "--yes",
+    );
+    if (!isOk) throw new Error(`Stet did not register ${uri}: ${stderr}`);
+  }
+
+  #noteCrash(name: string): Crash {
+    const crash = { process: name, downMs: Date.now(), upMs: Number.POSITIVE_INFINITY };
+    this.ledger.crashes.push(crash);
+    return crash;
+  }
+}
+
+/** Repeats a question of the test to the cluster, whose time limit is short for busy cores. */
+export async function insist<T>(ask: () => Promise<T>): Promise<T> {
+  let answer: T | undefined;
+  const keep = (value: T): false => {
+    answer = value;
+    return false;
+  };
+  await until(() => ask().then(keep, String));
+  return answer as T;
+}
+
+/** Each program leads a process group, which a kill can reach. Workers give up their priority. */
+function launcherOf(host: number): readonly string[] {
+  return host < NODE_HOSTS.length ? WITH_PRIORITY : ["setsid", "sh", "-c", 'renice 0 -p $$ >/dev/null; exec "$@"', "sh"];
+}
+
+async function startNodes({ target, threads, installation, folder }: SiteOptions) {
+  const file = join(folder, "hosts");
+  const network = await createNamedNetwork({
+    hosts: HOSTS,
+    own: ["stet", "workers"],
+    file,
+    launcherOf,
+  });
+  const ofStet = {
+    STET_INGRESS__DIAL_IN_SECRET: DIAL_IN_SECRET,
+    STET_STREAMS__ADVERTISED_ADDRESS: "http://stet:8080",
+  };
+  // The ledger learns the node of an attempt from this header, which Stet sends by default.
+  const ofOracle = (index: number) => ({
+    WORKER__INVOKER__ADDITIONAL_REQUEST_HEADERS: `{stet-ingress-url="http://${network.addresses(index).ingress}"}`,
+  });
+  return await TestCluster.start({
+    target,
+    network,
+    nodeCount: NODE_HOSTS.length,
+    partitionCount: PARTITIONS,
+    build: installation.build,
+    ...(threads > 1 && { threads: [threads] }),
+    environment: { BIND_ADDRESS: "0.0.0.0:5122" },
+    environmentOf: target === "stet" ? () => ofStet : ofOracle,
+    startsUnready: true,
+  });
+}
