@@ -249,7 +249,7 @@ linearizability: setup test/faults/linearizability/run.ts ## what clients of thr
 failover-bench: setup $(ORACLE) test/faults/failover/run.ts ## kill, stop, freeze and cut off a node: how long who waits, beside the original
 upgrade: setup test/faults/upgrade/run.ts ## a rolling restart under load from an earlier revision, and back: make upgrade FROM=HEAD~5
 upgrade: OPTIONS = $(if $(FROM),--from $(FROM))
-soak: setup test/faults/soak/run.ts ## three nodes under everything ordinary at once, for half an hour
+production-day: setup $(PYTHON_TOOLS)/.stet-setup $(if $(findstring oracle,$(ARGS)),$(ORACLE)) test/faults/production-day/run.ts ## real sizes, slow steps and several workers, through kills and deployments; needs Linux, Python 3.11
 backup-drill: setup test/faults/everything/run.ts ## backups to an S3 server while nodes are killed; restored copies balance; needs Python
 backup-drill: OPTIONS = --mode drill
 ordinary: setup $(ORACLE) test/faults/ordinary/run.ts ## what happens to a server every day, beside the original
