@@ -1,4 +1,4 @@
-/** The users of one event. They reach Stet through the balancer, and note what becomes of a call. */
+/** The users of one event. They go through the balancer, and note what becomes of each call. */
 import { once, setMaxListeners } from "node:events";
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from "node:http";
 import { text as readText } from "node:stream/consumers";

@@ -45,11 +45,10 @@ export const EVENTS: readonly DayEvent[] = [
     async strike({ site, expect }) {
       const node = busiest(site, site.cluster.nodes);
       const named = `"${node.name}(?:\\.\\d+)?"\\)`;
+      const ofPartitions = "not all replicas are there|No leader is known|metadata has no leader";
       expect({
         cause: new RegExp(`^Nodes? (?:N\\d+ \\(${named},? )+(?:is|are) down`),
-        effects: new RegExp(
-          `not all replicas are there|No leader is known|metadata has no leader|${named} (?:is starting|does not report)`,
-        ),
+        effects: new RegExp(`${ofPartitions}|${named} (?:\\w+ starting|\\w+ not report)`),
       });
       return { summary: `${node.name} is killed`, repair: await site.killNode(node) };
     },

@@ -201,7 +201,9 @@ export async function insist<T>(ask: () => Promise<T>): Promise<T> {
 
 /** Each program leads a process group, which a kill can reach. Workers give up their priority. */
 function launcherOf(host: number): readonly string[] {
-  return host < NODE_HOSTS.length ? WITH_PRIORITY : ["setsid", "sh", "-c", 'renice 0 -p $$ >/dev/null; exec "$@"', "sh"];
+  return host < NODE_HOSTS.length
+    ? WITH_PRIORITY
+    : ["setsid", "sh", "-c", 'renice 0 -p $$ >/dev/null; exec "$@"', "sh"];
 }
 
 async function startNodes({ target, threads, installation, folder }: SiteOptions) {
@@ -217,9 +219,10 @@ async function startNodes({ target, threads, installation, folder }: SiteOptions
     STET_STREAMS__ADVERTISED_ADDRESS: "http://stet:8080",
   };
   // The ledger learns the node of an attempt from this header, which Stet sends by default.
-  const ofOracle = (index: number) => ({
-    WORKER__INVOKER__ADDITIONAL_REQUEST_HEADERS: `{stet-ingress-url="http://${network.addresses(index).ingress}"}`,
-  });
+  const ofOracle = (index: number) => {
+    const url = `http://${network.addresses(index).ingress}`;
+    return { WORKER__INVOKER__ADDITIONAL_REQUEST_HEADERS: `{stet-ingress-url="${url}"}` };
+  };
   return await TestCluster.start({
     target,
     network,

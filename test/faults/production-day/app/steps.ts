@@ -1,4 +1,4 @@
-/** The paid work of the handlers. Each start and end goes into the ledger. `steps.py` is its twin. */
+/** The paid work of the handlers. Each start and end goes into the ledger, as in `steps.py`. */
 import { randomUUID } from "node:crypto";
 import { appendFileSync, existsSync, writeFileSync } from "node:fs";
 import process from "node:process";
