@@ -14,7 +14,10 @@ function createTlsCredentials(): ChannelCredentials {
   return credentials.createFromSecureContext(createSecureContext());
 }
 
-/** Creates a client with a separate connection, which opens on first use. */
+/**
+ * Creates a client with a separate connection, which opens on first use. Its owner closes it only
+ * after the last call: a closed client fails its next keepalive ping, which ends all its calls.
+ */
 export function createNodeGrpcClient(
   { target, tlsHost, proxy }: NodeRoute,
   options: ChannelOptions = {},

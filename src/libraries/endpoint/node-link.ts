@@ -121,10 +121,8 @@ export class NodeLink {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#streams.stop();
     this.#following?.cancel();
-    // Closing the client lets the calls in flight continue.
-    this.#client.close();
+    this.#streams.drain(() => this.#client.close());
   }
 
   async #run(): Promise<void> {

@@ -63,6 +63,7 @@ export class DialInStreamPool {
   #retries = 0;
   #pause: NodeJS.Timeout | undefined;
   #beats: NodeJS.Timeout | undefined;
+  #onDrained: (() => void) | undefined;
 
   constructor(
     client: Client,
@@ -109,6 +110,13 @@ export class DialInStreamPool {
     clearTimeout(this.#pause);
     this.#pause = undefined;
     for (const stream of this.#idle) stream.cancel();
+  }
+
+  /** Stops accepting requests, and calls back once none is in flight. */
+  drain(onDrained: () => void): void {
+    this.stop();
+    if (this.isBusy) this.#onDrained = onDrained;
+    else onDrained();
   }
 
   /** Sends a heartbeat on each stream: an empty part, which the node echoes. */
@@ -218,7 +226,7 @@ export class DialInStreamPool {
 
   #free(stream: DialInStream, nodeId: number, isBusy: boolean): void {
     this.#idle.delete(stream);
-    this.#busy.delete(stream);
+    if (this.#busy.delete(stream) && !this.isBusy) this.#onDrained?.();
     if (this.#idle.size + this.#busy.size === 0) {
       clearInterval(this.#beats);
       this.#beats = undefined;

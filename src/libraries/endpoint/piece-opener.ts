@@ -43,6 +43,8 @@ export class ResponsePieceOpener {
   readonly #route: NodeRoute;
   readonly #metadata: Metadata;
   #client: Client | undefined;
+  /** The ends of the requests that are open. */
+  readonly #ends = new Set<Promise<void>>();
   #count = 0;
 
   constructor(route: NodeRoute, metadata: Metadata) {
@@ -67,7 +69,7 @@ export class ResponsePieceOpener {
       const piece = await this.#try(client, stream, signal);
       if (piece !== undefined) return piece;
       if (tries % TRIES_PER_CONNECTION === 0 && this.#client === client) {
-        client.close();
+        void Promise.all(this.#ends).then(() => client.close());
         this.#client = undefined;
       }
       await sleep(systemScheduler, backoffMs(BACKOFF, tries), signal);
@@ -99,9 +101,11 @@ export class ResponsePieceOpener {
       request.on("status", () => {
         clearTimeout(tooLate);
         signal.removeEventListener("abort", cancel);
+        this.#ends.delete(isRead);
         resolve();
       });
     });
+    this.#ends.add(isRead);
     request.on("error", () => undefined);
     return new Promise((resolve) => {
       request.on("data", () => resolve({ number, request, isRead }));

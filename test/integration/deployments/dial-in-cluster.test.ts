@@ -1,10 +1,14 @@
 // `stet connect` follows a cluster whose nodes come and go. Needs the built server.
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Http2Server } from "node:http2";
+import { type AddressInfo, createConnection, createServer as createTcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "#fixtures/free-ports";
 import { balanceConnections, balanceRequests } from "#fixtures/load-balancer";
 import { NodeProcess } from "#fixtures/node-process";
@@ -21,10 +25,25 @@ const KEYS = Array.from({ length: 60 }, (_, index) => `key-${index}`);
 
 const LONG = "ä".repeat(300_000);
 
+/** Longer than the time between two keepalive pings of a connection. */
+const STEP_MS = 22_000;
+
+/** Each start of a step, with the node that it runs through. */
+const starts: { readonly key: string; readonly via: string | undefined }[] = [];
+const mayEnd = Promise.withResolvers<void>();
+
 const away = restate.object({
   name: "Away",
   handlers: {
     name: async (context: restate.ObjectContext): Promise<string> => context.key,
+    hold: async (context: restate.ObjectContext): Promise<string> => {
+      const { attemptHeaders } = context.request();
+      await context.run("hold", () => {
+        starts.push({ key: context.key, via: attemptHeaders.get("stet-ingress-url") });
+        return mayEnd.promise;
+      });
+      return context.key;
+    },
     /** Answers with more than proxies take in one request, in steps and as a result. */
     talk: async (context: restate.ObjectContext): Promise<string> => {
       for (let step = 0; step < 3; step++) {
@@ -144,4 +163,37 @@ test.each([
   } finally {
     balancer.close();
   }
+});
+
+test("steps go on at a node to which the load balancer leads a second connection", async () => {
+  const [first] = nodes as [NodeProcess];
+  let target = first;
+  let cut = (): void => undefined;
+  const balancer = createTcpServer((client) => {
+    const server = createConnection(Number(new URL(target.ingress).port), "127.0.0.1");
+    cut = () => {
+      client.destroy();
+      server.destroy();
+    };
+    client.on("error", cut).pipe(server).on("error", cut).pipe(client);
+  });
+  await once(balancer.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void balancer.close());
+  const to = `127.0.0.1:${(balancer.address() as AddressInfo).port}`;
+  connection = connect(["--to", to, "--admin", first.admin, "--secret", "open sesame"]);
+  await connection.whenSaid("serve as");
+  const results = callAll(first, KEYS, "hold");
+  await eventually(() => expect(starts.length).toBeGreaterThanOrEqual(KEYS.length));
+  const { via } = starts.find((start) => start.via !== first.ingress) ?? {};
+  expect(via).toBeDefined();
+
+  target = nodes.find(({ ingress }) => ingress === via) as NodeProcess;
+  cut();
+  await connection.whenSaid(`at ${new URL(first.ingress).host}`);
+  await sleep(STEP_MS);
+  mayEnd.resolve();
+
+  expect(await results).toEqual(KEYS);
+  const keys = starts.filter((start) => start.via === via).map(({ key }) => key);
+  expect(keys).toEqual([...new Set(keys)]);
 });
