@@ -286,6 +286,20 @@ test("a receiver that hangs holds no more slots than its concurrency", async () 
   expect(await received("hangs", 2 * SLOTS)).toHaveLength(2 * SLOTS);
 });
 
+test("waiting deliveries start as soon as their destination gets more slots", async () => {
+  const settings = { url: receiver.urlOf("raised"), timeout: "5m" };
+  await create("raised", { ...settings, concurrency: 1 });
+  const held: (() => void)[] = [];
+  receiver.answers.set("raised", (response) => held.push(() => response.end()));
+  for (let key = 0; key < 3; key++) await call(`r${key}/emit`, { to: "raised", events: [key] });
+  expect(await received("raised", 1)).toHaveLength(1);
+
+  await admin("PUT", `${DESTINATIONS}/raised`, { ...settings, concurrency: 3 });
+
+  expect(await received("raised", 3)).toHaveLength(3);
+  for (const answer of held) answer();
+});
+
 test("redirects, silence, endless answers and forbidden hosts all end", async () => {
   const endless = (status: number) => (response: ServerResponse) => {
     const chunks = (function* () {
