@@ -11,6 +11,7 @@ export const ingestRequestCodec = protoCodecOf<{ producer: string; record: objec
 export const ingestResponseCodec = protoCodecOf<{
   committedOffset: number;
   refused: readonly Refusal[];
+  durableOffsets: readonly number[];
 }>("stet.ingress.v1.IngestResponse");
 
 /** Encodes a record, with its input as JSON. */

@@ -95,8 +95,6 @@ const FINAL: readonly number[] = [
 ];
 
 type Stream = ClientDuplexStream<Buffer, Buffer>;
-/** The error of a stream, or the refusal for which the client has cancelled it. */
-type StreamFailure = ServiceError | Refusal;
 
 /**
  * Sends the records, and resolves when all are durable or refused. Retries unavailable servers
@@ -120,8 +118,8 @@ export async function ingest(options: IngestOptions): Promise<void> {
 interface Sent {
   readonly offset: number;
   /**
-   * The encoded record. Undefined if the client itself has refused the record; this entry then only
-   * waits until the earlier records are confirmed.
+   * The encoded record. Undefined if it is durable already, or the client itself has refused it;
+   * this entry then only waits until the earlier records are confirmed.
    */
   message: Buffer | undefined;
 }
@@ -137,6 +135,8 @@ class Sender {
   #stream: Stream | undefined;
   #isRead = false;
   #hasWarned = false;
+  /** The offset of the record that waits for a limit. The others are held back meanwhile. */
+  #waitingOffset: number | undefined;
   #onConfirmed: (() => void) | undefined;
 
   constructor(options: IngestOptions) {
@@ -194,7 +194,7 @@ class Sender {
       return;
     }
     this.#bytes += sent.message.length;
-    this.#stream?.write(sent.message);
+    if (this.#waitingOffset === undefined) this.#stream?.write(sent.message);
   }
 
   /** Keeps a stream open, and reconnects, until all records are confirmed. */
@@ -217,12 +217,11 @@ class Sender {
   }
 
   /** Handles a stream's error: fails the ingestion unless reconnecting can help. */
-  #handleError(error: StreamFailure): void {
+  #handleError(error: ServiceError): void {
     try {
-      if ("offset" in error) this.#reportFullLimit(refusedError(error));
-      else if (FINAL.includes(error.code)) throw error;
+      if (FINAL.includes(error.code)) throw error;
       else if (hasCode(error, "PAYLOAD_TOO_LARGE")) this.#refuseLargest();
-      else if (hasCode(error, LIMIT_EXCEEDED)) this.#reportFullLimit(error);
+      else if (hasCode(error, LIMIT_EXCEEDED)) this.#waitForLimit(error);
       else this.#options.onRetry?.(error);
     } catch (reason) {
       this.fail(reason);
@@ -230,8 +229,9 @@ class Sender {
   }
 
   /** A spent budget can hold the records up for days, so a program without `onRetry` is warned. */
-  #reportFullLimit(error: Error): void {
+  #waitForLimit(error: Error): void {
     const { onRetry, producer } = this.#options;
+    this.#waitingOffset = this.#unconfirmed[0]?.offset;
     if (onRetry !== undefined) onRetry(error);
     else if (!this.#hasWarned) {
       process.emitWarning(`The records of "${producer}" wait for a limit: ${error.message}`, {
@@ -253,8 +253,7 @@ class Sender {
     if (largest?.message === undefined) return;
     const { offset, message } = largest;
     const text = `the record has ${message.length} bytes, more than the server takes`;
-    this.#bytes -= message.length;
-    largest.message = undefined;
+    this.#forget(largest);
     this.#refuse({ offset, code: "PAYLOAD_TOO_LARGE", message: text });
     this.#settle();
   }
@@ -262,7 +261,7 @@ class Sender {
   /**
    * Sends the records over one stream. Resolves when the stream ends, with its error if it failed.
    */
-  async #send(address: string): Promise<StreamFailure | undefined> {
+  async #send(address: string): Promise<ServiceError | undefined> {
     const client = new Client(address, credentials.createInsecure(), KEEPALIVE);
     const plain = (message: Buffer): Buffer => message;
     const metadata = new Metadata();
@@ -270,24 +269,14 @@ class Sender {
     if (onRefused === undefined) metadata.set("stet-end-at-limit", "true");
     if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
     const stream: Stream = client.makeBidiStreamRequest(PATH, plain, plain, metadata);
-    const ended = new Promise<StreamFailure | undefined>((resolve) => {
-      let full: Refusal | undefined;
-      stream.on("data", (message: Buffer) => {
-        // Later answers would confirm the offset of the record that has to be sent again.
-        if (full !== undefined) return;
-        full = this.#confirm(message);
-        if (full === undefined) return;
-        resolve(full);
-        stream.cancel();
-      });
+    const ended = new Promise<ServiceError | undefined>((resolve) => {
+      stream.on("data", (message: Buffer) => this.#confirm(message));
       stream.on("error", resolve);
       stream.on("end", () => resolve(undefined));
     });
     stream.write(ingestRequestCodec.encode({ producer: this.#options.producer }));
-    for (const { message } of this.#unconfirmed) {
-      if (message !== undefined) stream.write(message);
-    }
     this.#stream = stream;
+    this.#resend();
     this.#endIfDone();
     const error = await ended;
     this.#stream = undefined;
@@ -295,21 +284,31 @@ class Sender {
     return error;
   }
 
-  /**
-   * Handles a progress report. Returns the refusal of a record that has to be sent again: servers
-   * of version 0.5 ignore `stet-end-at-limit`, and list such a record as refused.
-   */
-  #confirm(message: Buffer): Refusal | undefined {
-    const { committedOffset, refused = [] } = ingestResponseCodec.decode(message);
-    const [first] = refused;
-    const waits = this.#options.onRefused === undefined && first?.code === LIMIT_EXCEEDED;
+  /** Writes the unconfirmed records, or only the one that waits: each try is written to the log. */
+  #resend(): void {
+    for (const { offset, message } of this.#unconfirmed) {
+      if (offset > (this.#waitingOffset ?? offset)) return;
+      if (message !== undefined) this.#stream?.write(message);
+    }
+  }
+
+  #confirm(message: Buffer): void {
+    const { committedOffset, refused = [], durableOffsets } = ingestResponseCodec.decode(message);
     try {
-      if (!waits) for (const refusal of refused) this.#refuse(refusal);
-      this.#settle(waits ? first.offset - 1 : committedOffset);
+      for (const refusal of refused) this.#refuse(refusal);
+      if (durableOffsets !== undefined && durableOffsets.length > 0) {
+        const durable = new Set(durableOffsets);
+        for (const sent of this.#unconfirmed) if (durable.has(sent.offset)) this.#forget(sent);
+      }
+      this.#settle(committedOffset);
     } catch (error) {
       this.fail(error);
     }
-    return waits ? first : undefined;
+  }
+
+  #forget(sent: Sent): void {
+    this.#bytes -= sent.message?.length ?? 0;
+    sent.message = undefined;
   }
 
   #refuse(refusal: Refusal): void {
@@ -320,7 +319,7 @@ class Sender {
 
   /**
    * Removes the records up to `committedOffset` from the unconfirmed list, together with any
-   * directly following records that the client itself has refused.
+   * directly following records that need not be sent.
    */
   #settle(committedOffset = -1): void {
     const isOpen = ({ offset, message }: Sent): boolean =>
@@ -330,6 +329,10 @@ class Sender {
     for (const { message } of settled) this.#bytes -= message?.length ?? 0;
     const last = settled.at(-1);
     if (last !== undefined) this.#options.onCommitted?.(last.offset);
+    if (last !== undefined && this.#waitingOffset !== undefined) {
+      this.#waitingOffset = undefined;
+      this.#resend();
+    }
     this.#onConfirmed?.();
     this.#endIfDone();
   }

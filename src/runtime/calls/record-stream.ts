@@ -36,6 +36,8 @@ export interface RecordStreamProgress<Refusal> {
   /** All records up to this offset are durable or refused. */
   readonly committedOffset: number | undefined;
   readonly refused: readonly Refusal[];
+  /** The records beyond the committed offset that are durable. Only `lastProgress` names them. */
+  readonly durableOffsets?: readonly number[];
 }
 
 interface Entry<Refusal> {
@@ -55,6 +57,7 @@ export class RecordStream<Refusal> {
   readonly #inFlight: Entry<Refusal>[] = [];
   readonly #lastOfKey = new Map<string, Promise<void>>();
   #bytes = 0;
+  #submittingCount = 0;
   #committedOffset: number | undefined;
   /**
    * Refused records to report. Only those at or below the committed offset are reported, since the
@@ -147,6 +150,15 @@ export class RecordStream<Refusal> {
     }
   }
 
+  /** After a failure, waits for the submissions that had begun, and yields what they have done. */
+  async *lastProgress(): AsyncGenerator<RecordStreamProgress<Refusal>> {
+    while (this.#submittingCount > 0) await this.#changed();
+    yield* this.#takeUpdates();
+    const durable = this.#inFlight.filter(({ isDone, refusal }) => isDone && refusal === undefined);
+    const durableOffsets = durable.map(({ offset }) => offset);
+    yield { committedOffset: this.#committedOffset, refused: [], durableOffsets };
+  }
+
   /**
    * Returns true if the source has ended, and all its records are done and reported.
    * @throws the error that stopped the stream
@@ -199,6 +211,7 @@ export class RecordStream<Refusal> {
     const before = orderKey === undefined ? undefined : this.#lastOfKey.get(orderKey);
     if (before !== undefined) await before;
     if (this.#failure !== undefined) return;
+    this.#submittingCount += 1;
     try {
       await submit();
     } catch (error) {
@@ -208,6 +221,8 @@ export class RecordStream<Refusal> {
         return;
       }
       entry.refusal = refusal;
+    } finally {
+      this.#submittingCount -= 1;
     }
     this.#bytes -= byteCount;
     this.#finish(entry);

@@ -1,5 +1,6 @@
 // What `stet/client` makes of records that cannot be taken.
 import { connect, createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Metadata, Server, ServerCredentials, type ServerDuplexStream } from "@grpc/grpc-js";
 import { afterEach, expect, test, vi } from "vitest";
 import { refusalTrailers } from "#api/ingress/grpc/grpc-status";
@@ -133,6 +134,30 @@ test("without onRefused, a record that a limit refuses is sent again before the 
   expect(onRetry).toHaveBeenCalledTimes(2);
 });
 
+test("while a record waits for its limit, no other is sent again, and none is taken twice", async () => {
+  const { to, partitions } = await start();
+  const tried: string[] = [];
+  partitions.reply = async (request) => {
+    if (request.kind !== "append-invocation") return defaultReply(request);
+    const { id: invocationId, payload } = request.request;
+    const name = JSON.parse(Buffer.from(payload).toString());
+    tried.push(name);
+    // The first answers come once all records are submitted, and the slow one after the refusals.
+    await vi.waitUntil(() => tried.length >= 4);
+    if (name === "slow") await sleep(100);
+    if (!name.startsWith("spent") || tried.length > 6) return defaultReply(request);
+    const result = { kind: "failure", failure: failureOf(429, "No room") } as const;
+    return { kind: "result", invocationId, result, target: undefined, expiresAtMs: undefined };
+  };
+  const keys = ["spent", "quick", "spent too", "slow"];
+  const records = keys.map((key, offset) => ({ ...recordOf(offset, key), key }));
+
+  const heard = await send(to, records, { onRefused: undefined as never, onRetry: () => {} });
+
+  expect(tried).toEqual([...keys, "spent", "spent", "spent", "spent too"]);
+  expect(heard).toEqual(["committed 1", "committed 3"]);
+});
+
 /** Serves `Ingest` as an older server did. */
 async function serveIngest(handle: (stream: ServerDuplexStream<Buffer, Buffer>) => void) {
   const server = new Server({ "grpc.max_receive_message_length": -1 });
@@ -154,31 +179,14 @@ async function serveIngest(handle: (stream: ServerDuplexStream<Buffer, Buffer>) 
   return `127.0.0.1:${port}`;
 }
 
-test("a record that a server of 0.5 lists as over its limit is sent again, and not confirmed", async () => {
+test("a server of 0.5, which lets later records overtake one over its limit, fails the ingestion", async () => {
   const refused = [{ offset: 1, code: "LIMIT_EXCEEDED", message: "No room" }];
-  const answers = [
-    [{ committedOffset: 1, refused }, { committedOffset: 2 }],
-    [{ committedOffset: 2 }],
-  ];
-  const counts: number[] = [];
   const to = await serveIngest((stream) => {
-    const index = counts.push(0) - 1;
-    stream.on("data", () => (counts[index] = (counts[index] ?? 0) + 1));
-    stream.on("end", () => stream.end());
-    for (const answer of answers[index] ?? []) stream.write(ingestResponseCodec.encode(answer));
+    stream.write(ingestResponseCodec.encode({ committedOffset: 2, refused }));
   });
-  const heard: string[] = [];
+  const records = [recordOf(0), recordOf(1), recordOf(2)];
 
-  await ingest({
-    ...{ to, producer: "p", records: [recordOf(0), recordOf(1), recordOf(2)] },
-    onCommitted: (offset) => heard.push(`committed ${offset}`),
-    onRetry: ({ message }) => heard.push(message),
-  });
-
-  const retry = "The record 1 was refused, LIMIT_EXCEEDED: No room";
-  expect(heard).toEqual(["committed 0", retry, "committed 2"]);
-  // The second stream has the name of the producer, and the records 1 and 2.
-  expect(counts[1]).toBe(3);
+  await expect(ingest({ to, producer: "p", records })).rejects.toThrow(/1 was refused, LIMIT_EX/);
 });
 
 test("a server of 0.1, which cuts the stream instead, holds up no other record either", async () => {

@@ -33,14 +33,23 @@ export async function* ingestRecords(
 ): AsyncGenerator<Uint8Array> {
   const option = findHeader(source.request.exchange.headers, CALL_METADATA_NAMES.endAtLimit);
   const endsAtLimit = option !== undefined && option !== "false";
+  let isAtLimit = false;
   const stream = new RecordStream({}, (offset, error) => {
     const refusal = findFinalRecordRefusal(offset, error);
+    if (!endsAtLimit || refusal?.code !== "LIMIT_EXCEEDED") return refusal;
     // The stream ends with the error, so no later record of the key overtakes this one.
-    return endsAtLimit && refusal?.code === "LIMIT_EXCEEDED" ? undefined : refusal;
+    isAtLimit = true;
+    return undefined;
   });
   void new RecordReader(stream, source).run(read);
-  for await (const progress of recordOutcomesOf(stream, source.environment.stopping)) {
-    yield progressMessage.encode(progress);
+  try {
+    for await (const progress of recordOutcomesOf(stream, source.environment.stopping)) {
+      yield progressMessage.encode(progress);
+    }
+  } catch (error) {
+    if (isAtLimit)
+      for await (const last of stream.lastProgress()) yield progressMessage.encode(last);
+    throw error;
   }
 }
 
