@@ -19,9 +19,9 @@ const HARMS = Object.entries<Harm>({
 });
 
 /** The backup "older" has 3 transfers, and "newest" has 40. */
-async function startWithTwoBackups(archiveIntervalMs?: number) {
+async function startWithTwoBackups(archiveIntervalMs?: number, seed = 1) {
   const bank = await BackedUpBank.start({
-    seed: 1,
+    seed,
     machines: 1,
     settings: { partitionCount: 2, digestIntervalMs: 0 },
     backup: { intervalMs: undefined, ...(archiveIntervalMs && { archiveIntervalMs }) },
@@ -119,4 +119,20 @@ test("damage stays known after the cluster has rewritten its catalog, until a ne
 
   expect((await chooseRestorePoint(store, {})).damage).toEqual([]);
   expect(await countIn(bank, {})).toBe(40);
+});
+
+test("damage does not make a restore take the backup of another cluster", async () => {
+  const { store, manifests } = await startWithTwoBackups();
+  const other = await startWithTwoBackups(undefined, 2);
+  await other.bank.backUp({ name: "own" });
+  for (const [key, object] of other.store.objects) store.objects.set(key, object);
+  for (const key of manifests) flip(store, key);
+
+  for (const selector of [{}, { name: "newest" }]) {
+    await expect(chooseRestorePoint(store, selector)).rejects.toMatchObject({
+      code: "BACKUP_AMBIGUOUS",
+      message: expect.stringContaining("(damaged)"),
+    });
+  }
+  expect((await chooseRestorePoint(store, { name: "own" })).manifest.summary.name).toBe("own");
 });

@@ -22,6 +22,8 @@ export interface BackupDamage {
   readonly text: string;
   /** The time of the backup that cannot be restored. Undefined for the catalog. */
   readonly timeMs?: number;
+  /** The name of that backup, if the catalog still has it. */
+  readonly name?: string | undefined;
 }
 
 /** The folder of one cluster. */
@@ -104,6 +106,6 @@ async function checkManifest(
     // The id of a backup is the time at which it began.
     const timeMs = summary === undefined ? id : Date.parse(summary.time);
     const backup = `The backup ${summary ? `"${summary.name}" ` : ""}of ${isoTime(timeMs)}`;
-    return { key, timeMs, text: `${backup} is damaged: ${error.message}` };
+    return { key, timeMs, name: summary?.name, text: `${backup} is damaged: ${error.message}` };
   }
 }

@@ -131,17 +131,35 @@ function adviseOnOlder({ manifest, target, timeMs }: RestorePoint): string {
 export async function searchRestorePoint(root: ObjectStore, selector: RestoreSelector) {
   const all = await Promise.all((await findFolders(root)).map(withOwner));
   const folders = all.filter(({ heir }) => heir === (selector.heir ?? heir));
-  const byHeir = Map.groupBy(folders.map(withoutDamaged), ({ heir }) => heir).values();
-  const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, selector)))).flat();
+  const points: RestorePoint[] = [];
+  // A cluster whose backup is damaged still counts, or the restore would take another's instead.
+  const damaged: BackupFolder[] = [];
+  for (const own of Map.groupBy(folders, ({ heir }) => heir).values()) {
+    const found = await findAmongHeirs(own.map(withoutDamaged), selector);
+    points.push(...found);
+    if (found.length === 0) damaged.push(...own.filter((each) => hasDamagedMatch(each, selector)));
+  }
   const damage = folders.flatMap((folder) => folder.damage);
-  if (points.length <= 1) return { point: points.at(0), damage, folders };
-  const choices = points.map(({ store, manifest, timeMs }) => {
-    return `"${store.location}" (cluster "${manifest.clusterName}", as of ${isoTime(timeMs)})`;
-  });
+  const isClear = points.length === 0 || points.length + damaged.length === 1;
+  if (isClear) return { point: points.at(0), damage, folders };
+  const choices = [
+    ...points.map(({ store, manifest, timeMs }) => {
+      return `"${store.location}" (cluster "${manifest.clusterName}", as of ${isoTime(timeMs)})`;
+    }),
+    ...damaged.map(({ store }) => `"${store.location}" (damaged)`),
+  ];
   throw new ServerError(
     "BACKUP_AMBIGUOUS",
-    `${points.length} clusters have such a backup in ${root.location}. Restore from one of ` +
+    `${choices.length} clusters have such a backup in ${root.location}. Restore from one of ` +
       choices.join(", "),
+  );
+}
+
+function hasDamagedMatch({ damage }: BackupFolder, selector: RestoreSelector): boolean {
+  const { name: wanted = "latest", atMs = Number.POSITIVE_INFINITY } = selector;
+  return damage.some(
+    ({ name, timeMs }) =>
+      timeMs !== undefined && timeMs <= atMs && [name, "latest"].includes(wanted),
   );
 }
 

@@ -106,12 +106,14 @@ export class NodeRestore implements RestoreDataSource {
       throw error;
     });
     const { point, damage = [] } = search ?? {};
+    // The snapshots have to be newer than a damaged backup, too. Otherwise the operator decides.
+    const newestMs = Math.max(point?.timeMs ?? 0, ...damage.map(({ timeMs = 0 }) => timeMs));
     if (point === undefined) {
+      if (newestMs > 0 && !(await areAllNewer(snapshots, newestMs)))
+        throw allDamaged(backups, damage);
       this.#warnOf(damage);
       return undefined;
     }
-    // The snapshots have to be newer than a damaged backup, too. Otherwise the operator decides.
-    const newestMs = Math.max(point.timeMs, ...damage.map(({ timeMs = 0 }) => timeMs));
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
       const found = await findLatestSnapshot(snapshots, partitionId).catch((error: unknown) => {
         // Only warn if the snapshots cannot be read, so that a backup can be restored while their
@@ -192,6 +194,25 @@ export class NodeRestore implements RestoreDataSource {
     logger.warn("The cluster that the snapshots are from still works: this one starts paused");
     return [createPauseDocument("original-works", clock.nowMs())];
   }
+}
+
+/** Tells whether there are snapshots, and each partition's latest one is newer than a time. */
+async function areAllNewer(snapshots: ObjectStore, timeMs: number): Promise<boolean> {
+  for (let partitionId = 0; ; partitionId++) {
+    const found = await findLatestSnapshot(snapshots, partitionId);
+    if (found === undefined) return partitionId > 0;
+    if (Date.parse(found.latest.created_at) <= timeMs) return false;
+  }
+}
+
+function allDamaged({ location }: ObjectStore, damage: ChosenRestorePoint["damage"]): ServerError {
+  const cause = damage.find(({ timeMs }) => timeMs !== undefined);
+  return new ServerError(
+    "BACKUP_DAMAGED",
+    `${cause?.text}. No other backup is usable, and there are no newer snapshots. To accept older ` +
+      `snapshots, move the folder "backups" out of ${location}`,
+    { details: { key: cause?.key } },
+  );
 }
 
 function notOfOneMoment({ partitionCount }: ClusterSeedData, wanted: number): ServerError {

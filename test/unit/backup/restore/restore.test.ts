@@ -10,6 +10,7 @@ import {
 } from "#backup/backups/backup-format";
 import { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
+import { encodeSnapshotJson, latestFileKey } from "#backup/snapshots/snapshot-format";
 import { ByteWriter } from "#base/byte-writer";
 import { encodeJson } from "#base/json-bytes";
 import type { ClusterSeedData } from "#cluster";
@@ -113,11 +114,29 @@ test("a restore says so if it takes the backup because it cannot read the snapsh
   ]);
 });
 
+/** A store with nothing but the lists of snapshots, one for each partition. */
+async function storeWithSnapshotsOf(timesMs: readonly number[]): Promise<MemoryStore> {
+  const store = new MemoryStore();
+  for (const [id, timeMs] of timesMs.entries()) {
+    const created_at = new Date(timeMs).toISOString();
+    const snapshot = { snapshot_id: "s", min_applied_lsn: 1, path: "s", created_at, bytes: 1 };
+    const origin = { cluster_name: "c", cluster_fingerprint: "1", node_name: "n" };
+    const latest = { ...origin, ...snapshot, partition_id: id, retained_snapshots: [snapshot] };
+    await store.put(latestFileKey(id), encodeSnapshotJson(latest));
+  }
+  return store;
+}
+
+const ALL = [CATALOG_KEY, manifestKey(1)];
+
+// A node that chooses the snapshots finds their data missing.
 test.each([
-  ["a newer manifest", [manifestKey(9)], "BACKUP_DAMAGED", 0],
-  ["all backups", [CATALOG_KEY, manifestKey(1)], "SNAPSHOT_MISSING", 2],
-])("a node that also looks for snapshots reports damage of %s", async (_, keys, code, warnings) => {
-  const stores = [await storeWithLongArchive(), new MemoryStore()];
+  ["a newer manifest", [manifestKey(9)], [], "BACKUP_DAMAGED", 0],
+  ["all backups", ALL, [], "BACKUP_DAMAGED", 0],
+  ["all backups, beside an older snapshot", ALL, [2, 0], "BACKUP_DAMAGED", 0],
+  ["all backups, beside newer snapshots", ALL, [2, 2], "SNAPSHOT_MISSING", 2],
+])("a node reports damage of %s", async (_, keys, timesMs, code, warnings) => {
+  const stores = [await storeWithLongArchive(), await storeWithSnapshotsOf(timesMs)];
   for (const key of keys) await stores[0]?.put(key, new Uint8Array());
   const environment = {
     STET_BACKUP__DESTINATION: "file:///backups",
