@@ -84,7 +84,10 @@ export function cancellationTimeOf(
   if (promise !== undefined) {
     const instance = serviceInstanceKeyOf(status.metadata.target);
     const { listeners = [], listenerPage } = state.objects.promise(instance, promise) ?? {};
-    const hasOthers = listeners.some((each) => each.invocationId !== id);
+    const hasOthers = listeners.some(({ invocationId: otherId }) => {
+      const other = otherId === id ? undefined : state.invocations.get(otherId);
+      return other !== undefined && takesNotifications(other);
+    });
     if (hasOthers || listenerPage !== undefined) return undefined;
   }
   return signalEntries(state, id, CANCEL_SIGNAL, CANCELLATIONS_BYTES_MAX).at(-1)?.appendedAtMs;

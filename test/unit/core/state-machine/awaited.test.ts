@@ -97,4 +97,8 @@ test("the latest cancellation closes a promise, unless another handler waits for
 
     expect([await timeOf("own"), await timeOf("shared")]).toEqual([partition.nowMs, undefined]);
   }
+
+  const invocationId = local("other");
+  await partition.apply({ kind: "kill-invocation", invocationId, requestId: undefined });
+  expect(await timeOf("shared")).toBe(partition.nowMs);
 });
