@@ -123,6 +123,25 @@ describe("a deployment far away", () => {
 });
 
 describe("a connection that was forgotten on the way", () => {
+  test("is no lost wake-up to a watchdog that looks right after the ping's timeout", async () => {
+    peer = await startHttp2(countBytes);
+    proxy = await startDelayProxy({ targetPort: peer.port });
+    connectThrough("h2");
+    await exchange(Buffer.alloc(10));
+    proxy.forgetConnections();
+    await quiet();
+
+    const next = exchange(Buffer.alloc(20));
+    const seen = new Promise((resolve) => {
+      setTimeout(() => resolve(transport.stats().queue?.hasLostWakeUp), 1_000);
+    });
+    // A busy process runs both timers in one turn.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+
+    expect(await seen).toBe(false);
+    await next;
+  });
+
   test("does not keep the next call waiting", async () => {
     peer = await startHttp2(countBytes);
     proxy = await startDelayProxy({ targetPort: peer.port });

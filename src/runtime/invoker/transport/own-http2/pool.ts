@@ -241,10 +241,10 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   #probe(connection: Http2Connection): void {
     connection.path.probe();
     this.#probeTimer ??= systemScheduler.after(Math.ceil(connection.path.probeTimeoutMs), () => {
-      this.#probeTimer = undefined;
       // Timers fire before I/O, and the acknowledgement may have arrived while this process was
       // busy.
       setImmediate(() => {
+        this.#probeTimer = undefined;
         if (this.#queuedCount > 0) this.#dispatch();
       });
     });
