@@ -104,13 +104,21 @@ export function findUnmatchedLimits(
     reaches.set(key, reach);
     return reach;
   }
+  // A permit counts against each level of its limit, so the list of `img` also holds for `img/*`.
+  const unitsByRoot = new Map(
+    rules.all
+      .filter(({ parts }) => parts.length === 1)
+      .map((it) => [it.parts[0], it.stored?.permitUnits]),
+  );
   const ofRules = rules.all.flatMap((rule) => {
-    const { disabled = false, description = "", permitUnits } = rule.stored ?? {};
+    const { disabled = false, description = "" } = rule.stored ?? {};
     if (disabled) return [];
+    const permitUnits = rule.stored && (rule.stored.permitUnits ?? unitsByRoot.get(rule.parts[0]));
     const reach = reachOf(rule);
     const limit = rule.stored && declared.limits.get(rule.parts[0] ?? "");
     if (permitUnits !== undefined) {
-      return checkPermitUnits(rule, [...permitUnits, ...reach.units, ...(limit?.units ?? [])]);
+      const costed = reach.isNamed ? reach.units : [];
+      return checkPermitUnits(rule, [...permitUnits, ...costed, ...(limit?.units ?? [])]);
     }
     if (limit !== undefined) return checkDeclaredUnits(rule, limit, reach);
     const hasFormerMark = FORMER_PERMITS_MARK.test(description);

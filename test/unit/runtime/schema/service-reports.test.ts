@@ -386,6 +386,7 @@ describe("a unit that only one side names", () => {
     ["api", "tokens", ["images"], []],
     ["mail/a@b.example", "requests", ["requests"], []],
     ["model", "imags", ["images"], [expect.stringContaining("Write 100images/1d")]],
+    ["model", "tokens", ["images"], [expect.stringContaining('use no "tokens"')]],
     ["model", "images", [], [expect.stringContaining("--permit-units images")]],
   ])(
     "of the rule %s in %s is compared with the permit units %j",
@@ -396,6 +397,15 @@ describe("a unit that only one side names", () => {
       expect(unmatched([costing], ...(name === "api" ? [] : [rule("api")]), tested)).toEqual(all);
     },
   );
+
+  test("is compared with the permit units of the rule for its first name", () => {
+    const parent = rule("img", {}, { permitUnits: ["images"] });
+    const child = (unit: string) =>
+      rule("img/*", { budgets: [`1${unit}/1d`] }, { description: "for permits" });
+
+    expect(unmatched([], parent, child("images"))).toEqual([]);
+    expect(unmatched([], parent, child("image"))).toEqual([expect.stringContaining("1images/1d")]);
+  });
 
   test("has a notice, also if it concerns no service", () => {
     const rules = [rule("api", { rates: ["5req/1m"] }), rule("model", tokens)];
