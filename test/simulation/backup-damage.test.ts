@@ -136,3 +136,13 @@ test("damage does not make a restore take the backup of another cluster", async 
   }
   expect((await chooseRestorePoint(store, { name: "own" })).manifest.summary.name).toBe("own");
 });
+
+test("the list reports a damaged end of the archive", async () => {
+  const { bank, store } = await startWithTwoBackups(1_000);
+  await bank.transfer(2);
+  await bank.world.runFor(3_000);
+  const segments = store.keys().filter((key) => key.includes("/log/"));
+  flip(store, segments.sort().at(-1) ?? "");
+
+  expect((await listBackups(store))[0]?.damage).toEqual([expect.stringContaining("archived log")]);
+});

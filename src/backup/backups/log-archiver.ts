@@ -197,7 +197,8 @@ export class LogArchiver {
   async #findEnd(): Promise<ArchivedCut | undefined> {
     const { store } = this.#host;
     const chain = (await listArchiveChains(store)).at(-1);
-    return chain === undefined ? undefined : findArchiveChainEnd(store, chain);
+    const end = chain === undefined ? undefined : await findArchiveChainEnd(store, chain);
+    return end instanceof Error ? undefined : end;
   }
 
   /**

@@ -47,16 +47,16 @@ async function findLastSegment(store: ObjectStore, chain: number): Promise<numbe
   return undefined;
 }
 
-/** The last cut of a chain; undefined if it has none, or its last segment is damaged. */
+/** The last cut of a chain; undefined if it has none, or the error if its last segment is damaged. */
 export async function findArchiveChainEnd(
   store: ObjectStore,
   chain: number,
-): Promise<ArchivedCut | undefined> {
+): Promise<ArchivedCut | ServerError | undefined> {
   const segment = await findLastSegment(store, chain);
   if (segment === undefined) return undefined;
   const last = await readSegment(store, { chain, segment }).catch(damageOf);
   return last instanceof ServerError
-    ? undefined
+    ? last
     : { chain, segment, cut: last.cuts.at(-1) as ConsistentCut };
 }
 

@@ -79,14 +79,21 @@ export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
 export async function listBackupsInFolder(folder: BackupFolder): Promise<BackupList> {
   const { store, catalog } = folder;
   const windows: RestoreWindow[] = [];
+  const texts = folder.damage.map(({ text }) => text);
   for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
     const end = chain === undefined ? chain : await findArchiveChainEnd(store, chain);
+    if (end instanceof ServerError) {
+      texts.push(
+        `The end of the archived log is damaged, so its moments are not listed: ${end.message}`,
+      );
+      continue;
+    }
     if (first === undefined || end === undefined || end.cut.timeMs <= timeOf(first)) continue;
     windows.push({ from: first.summary.time, until: isoTime(end.cut.timeMs) });
   }
   const { clusterName, clusterFingerprint } = catalog;
   const backups = catalog.backups.map(({ summary }) => summary);
-  const damage = folder.damage.length > 0 && { damage: folder.damage.map(({ text }) => text) };
+  const damage = texts.length > 0 && { damage: texts };
   return { location: store.location, clusterName, clusterFingerprint, backups, windows, ...damage };
 }
 

@@ -42,7 +42,7 @@ export function describeBackupList(list: BackupList, present: CurrentTimeAndZone
   const each = `A restore can go to each of these backups${warnings && " that is not damaged"}`;
   const moments =
     spans.length === 0
-      ? `${each}; the log between them is not archived.`
+      ? `${each}${warnings ? "" : "; the log between them is not archived"}.`
       : [`${each}, and to any moment`, ...spans].join("\n");
   return [title, table, moments, warnings].filter(Boolean).join("\n\n");
 }
