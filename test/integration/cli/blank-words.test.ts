@@ -124,3 +124,23 @@ test("an empty set or name pauses no schedule", async () => {
   const { printed } = await stet("schedules", "pause", "--all", "--json");
   expect(JSON.parse(printed).changed).toEqual(["daily"]);
 });
+
+test("the name of a service beside other words is a text to search for, with a warning", async () => {
+  const warnings = async (word: string) =>
+    (await stet("invocations", "resume", word, "paused")).noted.match(/^Warning.*/gm);
+
+  expect(await warnings("Shop")).toEqual([expect.stringContaining("write service:Shop")]);
+  expect(await warnings("service:Shop")).toBeNull();
+  expect(await warnings("order-7")).toBeNull();
+});
+
+test("a token for an empty prefix comes with a warning", async () => {
+  expect((await stet("streams", "share", "", "--prefix")).noted).toContain("for every stream");
+  expect((await stet("streams", "share", "chat/", "--prefix")).noted).not.toContain("Warning");
+});
+
+test.each(["--service", "--handler", "--key"])("a list with an empty %s names it", async (flag) => {
+  const { exitCode, noted } = await stet("invocations", "list", flag, "");
+
+  expect([exitCode, noted]).toEqual([2, expect.stringContaining(flag)]);
+});

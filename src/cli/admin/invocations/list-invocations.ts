@@ -96,6 +96,9 @@ async function listInvocations(run: CommandRun<ListOptions>): Promise<0> {
 
 function conditionsOf({ options }: CommandRun<ListOptions>): (string | undefined)[] {
   const { service, handler, key, status, deployment, dp = [], completionResult } = options;
+  for (const [flag, values] of Object.entries({ service, handler, key, status })) {
+    if (values?.length === 0) throw usageError(`--${flag} is empty. Fill it in, or remove it`);
+  }
   const isFiltered = status !== undefined || completionResult !== undefined;
   const deployments = [...(deployment ?? []), ...dp];
   const registered = "SELECT id FROM sys_deployment";

@@ -60,6 +60,14 @@ export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<Inv
   if (term === undefined) throw usageError(ALL_EMPTY);
   const blank = findBlankWordProblem(joinFilterWords(words));
   if (blank !== undefined) throw usageError(blank);
+  const texts = parsed.terms.flatMap((each) => (each.field === "text" ? each.values : []));
+  for (const text of words.filter((word) => texts.some(({ parts }) => parts.join("") === word))) {
+    if (await isNoService(text, client)) continue;
+    run.note(
+      `Warning: beside other words, "${text}" is searched for in ids, keys and errors. For the ` +
+        `service, write service:${text}`,
+    );
+  }
   return byWords(joinFilterWords(words));
 }
 

@@ -32,6 +32,10 @@ export function shareStreamCommand(): Command {
     const path = "/stet/streams/tokens";
     const shared = await run.client.call<CreatedStreamToken>(path, { method: "POST", body });
     run.report(shared, () => shared.path ?? shared.token);
+    if (prefix && text === "") {
+      const all = scope ? `of the scope ${scope}` : "outside scopes";
+      run.note(`Warning: the prefix is empty, so the token is for every stream ${all}`);
+    }
     const use = prefix ? "Send this token as ?token=" : "Put the address of the ingress in front";
     run.note(`${use}. It is valid until ${shared.expires_at}`);
   });
