@@ -14,7 +14,7 @@ interface ToolAnswer extends Outcome {
 }
 
 const RETRIED =
-  /^(?:KEYS_UNKNOWN|NOT_LEADER|PARTITION_\w+|SHUTTING_DOWN|STORAGE_FULL|REQUEST_ABORTED):/;
+  /^(?:KEYS_UNKNOWN|NOT_LEADER|PARTITION_\w+|SHUTTING_DOWN|STORAGE_FULL|REQUEST_ABORTED|CLUSTER_PAUSED):/;
 const GONE = /^(?:INVOCATION_NOT_FOUND:|The call has left no result)/;
 
 export const TOOLS: Feature = {
