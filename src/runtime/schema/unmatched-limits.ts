@@ -117,8 +117,7 @@ export function findUnmatchedLimits(
     const reach = reachOf(rule);
     const limit = rule.stored && declared.limits.get(rule.parts[0] ?? "");
     if (permitUnits !== undefined) {
-      const costed = reach.isNamed ? reach.units : [];
-      return checkPermitUnits(rule, [...permitUnits, ...costed, ...(limit?.units ?? [])]);
+      return checkPermitUnits(rule, [...permitUnits, ...reach.units, ...(limit?.units ?? [])]);
     }
     if (limit !== undefined) return checkDeclaredUnits(rule, limit, reach);
     const hasFormerMark = FORMER_PERMITS_MARK.test(description);

@@ -386,7 +386,7 @@ describe("a unit that only one side names", () => {
     ["api", "tokens", ["images"], []],
     ["mail/a@b.example", "requests", ["requests"], []],
     ["model", "imags", ["images"], [expect.stringContaining("Write 100images/1d")]],
-    ["model", "tokens", ["images"], [expect.stringContaining('use no "tokens"')]],
+    ["acme", "tokens", ["images"], []],
     ["model", "images", [], [expect.stringContaining("--permit-units images")]],
   ])(
     "of the rule %s in %s is compared with the permit units %j",
