@@ -129,13 +129,16 @@ test("the name of a service beside other words is a text to search for, with a w
   const warnings = async (word: string) =>
     (await stet("invocations", "resume", word, "paused")).noted.match(/^Warning.*/gm);
 
-  expect(await warnings("Shop")).toEqual([expect.stringContaining("write service:Shop")]);
+  for (const word of ["Shop", "Shop/run", "Shop,other"]) {
+    expect(await warnings(word)).toEqual([expect.stringContaining("write service:Shop")]);
+  }
   expect(await warnings("service:Shop")).toBeNull();
   expect(await warnings("order-7")).toBeNull();
 });
 
 test("a token for an empty prefix comes with a warning", async () => {
   expect((await stet("streams", "share", "", "--prefix")).noted).toContain("for every stream");
+  expect((await stet("streams", "share", "@acme/", "--prefix")).noted).toContain("scope acme");
   expect((await stet("streams", "share", "chat/", "--prefix")).noted).not.toContain("Warning");
 });
 

@@ -1,6 +1,6 @@
 /** Finds the invocations that a command should change. */
 import { urlPath } from "#base/url-path";
-import { findBlankWordProblem, parseFilter } from "#core/filter-words/index";
+import { type FilterTerm, findBlankWordProblem, parseFilter } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
@@ -60,15 +60,21 @@ export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<Inv
   if (term === undefined) throw usageError(ALL_EMPTY);
   const blank = findBlankWordProblem(joinFilterWords(words));
   if (blank !== undefined) throw usageError(blank);
-  const texts = parsed.terms.flatMap((each) => (each.field === "text" ? each.values : []));
-  for (const text of words.filter((word) => texts.some(({ parts }) => parts.join("") === word))) {
-    if (await isNoService(text, client)) continue;
+  await warnOfServiceNames(run, parsed.terms);
+  return byWords(joinFilterWords(words));
+}
+
+/** Alone, `Shop` and `Shop/a` name a service. Beside other words, they are texts to search for. */
+async function warnOfServiceNames(run: CommandRun, terms: readonly FilterTerm[]): Promise<void> {
+  for (const { parts } of terms.flatMap((term) => (term.field === "text" ? term.values : []))) {
+    const text = parts.join("*");
+    const [name = ""] = /^[\w-][\w.-]*(?=\/|$)/.exec(text) ?? [];
+    if (name === "" || (await isNoService(name, run.client))) continue;
     run.note(
       `Warning: beside other words, "${text}" is searched for in ids, keys and errors. For the ` +
-        `service, write service:${text}`,
+        `service, write service:${name}`,
     );
   }
-  return byWords(joinFilterWords(words));
 }
 
 /**

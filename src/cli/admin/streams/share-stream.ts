@@ -32,7 +32,7 @@ export function shareStreamCommand(): Command {
     const path = "/stet/streams/tokens";
     const shared = await run.client.call<CreatedStreamToken>(path, { method: "POST", body });
     run.report(shared, () => shared.path ?? shared.token);
-    if (prefix && text === "") {
+    if (prefix && name === "") {
       const all = scope ? `of the scope ${scope}` : "outside scopes";
       run.note(`Warning: the prefix is empty, so the token is for every stream ${all}`);
     }
