@@ -47,7 +47,7 @@ async function findLastSegment(store: ObjectStore, chain: number): Promise<numbe
   return undefined;
 }
 
-/** The last cut of a chain; undefined if it has none, or the error if its last segment is damaged. */
+/** Returns the last cut of a chain, if it has one, or the error of a damaged last segment. */
 export async function findArchiveChainEnd(
   store: ObjectStore,
   chain: number,

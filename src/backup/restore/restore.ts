@@ -209,8 +209,8 @@ function allDamaged({ location }: ObjectStore, damage: ChosenRestorePoint["damag
   const cause = damage.find(({ timeMs }) => timeMs !== undefined);
   return new ServerError(
     "BACKUP_DAMAGED",
-    `${cause?.text}. No other backup is usable, and there are no newer snapshots. To accept older ` +
-      `snapshots, move the folder "backups" out of ${location}`,
+    `${cause?.text}. No other backup is usable, and there are no newer snapshots. To accept ` +
+      `older snapshots, move the folder "backups" out of ${location}`,
     { details: { key: cause?.key } },
   );
 }

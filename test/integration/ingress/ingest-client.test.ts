@@ -6,6 +6,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { refusalTrailers } from "#api/ingress/grpc/grpc-status";
 import { ServerError } from "#core/errors/index";
 import { failureOf } from "#core/model/index";
+import { eventually } from "#fixtures/eventually";
 import { type IngestOptions, type IngestRecord, ingest } from "#libraries/client/index";
 import { ingestResponseCodec } from "#libraries/client/ingest-messages";
 import { defaultReply } from "../../unit/api/ingress/support.ts";
@@ -143,7 +144,7 @@ test("while a record waits for its limit, no other is sent again, and none is ta
     const name = JSON.parse(Buffer.from(payload).toString());
     tried.push(name);
     // The first answers come once all records are submitted, and the slow one after the refusals.
-    await vi.waitUntil(() => tried.length >= 4);
+    await eventually(() => expect(tried.length).toBeGreaterThanOrEqual(4));
     if (name === "slow") await sleep(100);
     if (!name.startsWith("spent") || tried.length > 6) return defaultReply(request);
     const result = { kind: "failure", failure: failureOf(429, "No room") } as const;

@@ -13,8 +13,11 @@ interface ToolAnswer extends Outcome {
   readonly handle: string | undefined;
 }
 
-const RETRIED =
-  /^(?:KEYS_UNKNOWN|NOT_LEADER|PARTITION_\w+|SHUTTING_DOWN|STORAGE_FULL|REQUEST_ABORTED|CLUSTER_PAUSED):/;
+const RETRIED_CODES = [
+  ...["KEYS_UNKNOWN", "NOT_LEADER", "PARTITION_\\w+", "SHUTTING_DOWN", "STORAGE_FULL"],
+  ...["REQUEST_ABORTED", "CLUSTER_PAUSED"],
+];
+const RETRIED = new RegExp(`^(?:${RETRIED_CODES.join("|")}):`);
 const GONE = /^(?:INVOCATION_NOT_FOUND:|The call has left no result)/;
 
 export const TOOLS: Feature = {
