@@ -135,8 +135,13 @@ class Sender {
   #stream: Stream | undefined;
   #isRead = false;
   #hasWarned = false;
-  /** The offset of the record that waits for a limit. The others are held back meanwhile. */
-  #waitingOffset: number | undefined;
+  /** So many of the unconfirmed records are written to the present stream. */
+  #writtenCount = 0;
+  /**
+   * The most records in flight. Each refused record is written to the log too, so a full limit
+   * lowers this to one, and each confirmed record raises it by one.
+   */
+  #inFlightMax = RECORDS_MAX;
   #onConfirmed: (() => void) | undefined;
 
   constructor(options: IngestOptions) {
@@ -194,7 +199,7 @@ class Sender {
       return;
     }
     this.#bytes += sent.message.length;
-    if (this.#waitingOffset === undefined) this.#stream?.write(sent.message);
+    this.#write();
   }
 
   /** Keeps a stream open, and reconnects, until all records are confirmed. */
@@ -231,7 +236,7 @@ class Sender {
   /** A spent budget can hold the records up for days, so a program without `onRetry` is warned. */
   #waitForLimit(error: Error): void {
     const { onRetry, producer } = this.#options;
-    this.#waitingOffset = this.#unconfirmed[0]?.offset;
+    this.#inFlightMax = 1;
     if (onRetry !== undefined) onRetry(error);
     else if (!this.#hasWarned) {
       process.emitWarning(`The records of "${producer}" wait for a limit: ${error.message}`, {
@@ -276,7 +281,8 @@ class Sender {
     });
     stream.write(ingestRequestCodec.encode({ producer: this.#options.producer }));
     this.#stream = stream;
-    this.#resend();
+    this.#writtenCount = 0;
+    this.#write();
     this.#endIfDone();
     const error = await ended;
     this.#stream = undefined;
@@ -284,10 +290,9 @@ class Sender {
     return error;
   }
 
-  /** Writes the unconfirmed records, or only the one that waits: each try is written to the log. */
-  #resend(): void {
-    for (const { offset, message } of this.#unconfirmed) {
-      if (offset > (this.#waitingOffset ?? offset)) return;
+  #write(): void {
+    while (this.#writtenCount < Math.min(this.#unconfirmed.length, this.#inFlightMax)) {
+      const message = this.#unconfirmed[this.#writtenCount++]?.message;
       if (message !== undefined) this.#stream?.write(message);
     }
   }
@@ -327,12 +332,11 @@ class Sender {
     const first = this.#unconfirmed.findIndex(isOpen);
     const settled = this.#unconfirmed.splice(0, first === -1 ? this.#unconfirmed.length : first);
     for (const { message } of settled) this.#bytes -= message?.length ?? 0;
+    this.#writtenCount = Math.max(0, this.#writtenCount - settled.length);
+    this.#inFlightMax += settled.filter(({ message }) => message !== undefined).length;
+    this.#write();
     const last = settled.at(-1);
     if (last !== undefined) this.#options.onCommitted?.(last.offset);
-    if (last !== undefined && this.#waitingOffset !== undefined) {
-      this.#waitingOffset = undefined;
-      this.#resend();
-    }
     this.#onConfirmed?.();
     this.#endIfDone();
   }

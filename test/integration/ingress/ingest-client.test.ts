@@ -159,6 +159,26 @@ test("while a record waits for its limit, no other is sent again, and none is ta
   expect(heard).toEqual(["committed 1", "committed 3"]);
 });
 
+test("a queue that frees few places at a time does not get the same records over and over", async () => {
+  const { to, partitions } = await start();
+  let [places, tries] = [5, 0];
+  partitions.reply = async (request) => {
+    if (request.kind !== "append-invocation") return defaultReply(request);
+    tries += 1;
+    // A limit answers only once the record is in the log.
+    await sleep(20);
+    if (places-- > 0) return defaultReply(request);
+    const result = { kind: "failure", failure: failureOf(429, "No room") } as const;
+    const { id: invocationId } = request.request;
+    return { kind: "result", invocationId, result, target: undefined, expiresAtMs: undefined };
+  };
+  const records = Array.from({ length: 200 }, (_, at) => ({ ...recordOf(at), key: `${at}` }));
+
+  await ingest({ to, producer: "p", records, onRetry: () => (places = 5) });
+
+  expect(tries).toBeLessThan(4 * records.length);
+});
+
 /** Serves `Ingest` as an older server did. */
 async function serveIngest(handle: (stream: ServerDuplexStream<Buffer, Buffer>) => void) {
   const server = new Server({ "grpc.max_receive_message_length": -1 });
