@@ -15,10 +15,12 @@ import {
 import { readNotificationHead, signalKey } from "./notification-head.ts";
 import { startedFieldsOf, takesNotifications } from "./notifications.ts";
 import type { PartitionReply } from "./partition-reply.ts";
-import type { PartitionState } from "./partition-state.ts";
+import type { PartitionState, PromiseStatus } from "./partition-state.ts";
 
 /** A cancellation has four bytes, so this covers some 16,000 of one invocation. */
 const CANCELLATIONS_BYTES_MAX = 64 * 1024;
+/** These pages hold some 4,000 listeners of a promise. */
+const LISTENER_PAGES_MAX = 64;
 
 /** An awakeable of an invocation, or a promise of the workflow that it runs. */
 export interface AwakeableOrPromise {
@@ -81,16 +83,32 @@ export function cancellationTimeOf(
 ): number | undefined {
   const status = state.invocations.get(id);
   if (status === undefined || !takesNotifications(status)) return undefined;
-  if (promise !== undefined) {
+  const latest = signalEntries(state, id, CANCEL_SIGNAL, CANCELLATIONS_BYTES_MAX).at(-1);
+  if (latest !== undefined && promise !== undefined) {
     const instance = serviceInstanceKeyOf(status.metadata.target);
-    const { listeners = [], listenerPage } = state.objects.promise(instance, promise) ?? {};
-    const hasOthers = listeners.some(({ invocationId: otherId }) => {
+    const waits = (otherId: InvocationId): boolean => {
       const other = otherId === id ? undefined : state.invocations.get(otherId);
       return other !== undefined && takesNotifications(other);
-    });
-    if (hasOthers || listenerPage !== undefined) return undefined;
+    };
+    if (hasListener(state, state.objects.promise(instance, promise), waits)) return undefined;
   }
-  return signalEntries(state, id, CANCEL_SIGNAL, CANCELLATIONS_BYTES_MAX).at(-1)?.appendedAtMs;
+  return latest?.appendedAtMs;
+}
+
+/** Beyond `LISTENER_PAGES_MAX`, it assumes a match, since a wrong refusal would lose an answer. */
+function hasListener(
+  { sinkPages }: PartitionState,
+  promise: PromiseStatus | undefined,
+  matches: (id: InvocationId) => boolean,
+): boolean {
+  if (promise?.listeners.some(({ invocationId }) => matches(invocationId))) return true;
+  let page = promise?.listenerPage;
+  for (let count = 0; page !== undefined && count < LISTENER_PAGES_MAX; count++) {
+    const sinks = sinkPages.get(page);
+    if (sinks.some((sink) => sink.kind === "invocation" && matches(sink.invocationId))) return true;
+    page = sinks.find((sink) => sink.kind === "page")?.page;
+  }
+  return page !== undefined;
 }
 
 /** Returns the first journal entries with this signal, until they have `bytesMax` together. */

@@ -98,7 +98,17 @@ test("the latest cancellation closes a promise, unless another handler waits for
     expect([await timeOf("own"), await timeOf("shared")]).toEqual([partition.nowMs, undefined]);
   }
 
-  const invocationId = local("other");
-  await partition.apply({ kind: "kill-invocation", invocationId, requestId: undefined });
+  // These handlers end, and push the one that waits onto a page of its own.
+  const kill = (invocationId: typeof id) =>
+    partition.apply({ kind: "kill-invocation", invocationId, requestId: undefined });
+  for (let poll = 0; poll < 140; poll++) {
+    await partition.apply(
+      invoke(local(`poll${poll}`), { target: workflowTarget("one", "shared") }),
+    );
+    await partition.attempt(local(`poll${poll}`), PIN, get("shared"));
+    await kill(local(`poll${poll}`));
+  }
+  expect(await timeOf("shared")).toBeUndefined();
+  await kill(local("other"));
   expect(await timeOf("shared")).toBe(partition.nowMs);
 });
