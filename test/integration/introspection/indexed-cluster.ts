@@ -57,7 +57,9 @@ export class IndexedCluster {
     const cluster = await FakeCluster.start({ replicas, time });
     if (engine !== undefined) await cluster.restart(1, engine);
     const batch = new WriteBatch();
-    for (const { key, value } of readFixtures().at(-1)?.end.rows ?? []) {
+    // The tests expect the states and counts of this recording, which a later one need not have.
+    const recording = readFixtures().find(({ name }) => name === "v5");
+    for (const { key, value } of recording?.end.rows ?? []) {
       if (key[2] === INVOCATION_TABLE) batch.put(key, value);
     }
     if (batch.count < 50) throw new Error("There are few recorded invocations");
