@@ -27,7 +27,6 @@ describe.each(fixtureNames())("the data directory of %s", (name) => {
     const serving = await serveUpgradeServices({ isFixed: true });
     deployment = serving.server;
     server = await ServerProcess.start(directory);
-    // These calls back off, until the registration of the new address wakes them.
     for (const id of facts.retrying ?? []) await server.whenStatus(id, "backing-off");
     await server.manage("PATCH", `deployments/${facts.deploymentId}`, { uri: serving.url });
   });
@@ -85,6 +84,10 @@ describe.each(fixtureNames())("the data directory of %s", (name) => {
   if (facts.retrying !== undefined) {
     const { retrying } = facts;
     test("retries the calls that waited for that, without running recorded steps again", async () => {
+      // A call that has tried the old address waits for another hour, unless its leader is new.
+      await server.kill();
+      server = await ServerProcess.start(directory);
+
       expect(await Promise.all(retrying.map(attach))).toEqual(Array(2).fill("before and paid"));
     });
 
