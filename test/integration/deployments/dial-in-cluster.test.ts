@@ -29,7 +29,7 @@ const LONG = "ä".repeat(300_000);
 const STEP_MS = 22_000;
 
 /** Each start of a step, with the node that it runs through. */
-const starts: { readonly key: string; readonly via: string | undefined }[] = [];
+const starts: { readonly key: string; readonly via: unknown }[] = [];
 const mayEnd = Promise.withResolvers<void>();
 
 const away = restate.object({

@@ -48,6 +48,7 @@ const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
     /^restate_partition_blocked_flare$/,
     /^stet_condition$/,
     /^stet_log_lines_dropped_total$/,
+    /^stet_lost_wake_ups_total$/,
     /^stet_raft_failed_groups$/,
     /^restate_raft_leaderless_groups$/,
     /^restate_partition_num_unknown_applied_lsn_lag$/,
