@@ -32,7 +32,7 @@ export interface BackupList {
   /** The backups, oldest first. `windows` is sorted the same way. */
   readonly backups: readonly BackupSummary[];
   readonly windows: readonly RestoreWindow[];
-  /** Describes a damaged catalog, and damaged manifests of the newest backups. Missing if none. */
+  /** Describes damage of the catalog, the newest manifests and the archive's end, if any. */
   readonly damage?: readonly string[] | undefined;
   /**
    * The backups of earlier clusters that this cluster has replaced after a restore. Missing if the

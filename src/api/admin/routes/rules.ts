@@ -139,29 +139,15 @@ async function writeRules(
   { rules, registry, awaitLimits }: Services,
   isDryRun = false,
 ): Promise<RouteReply> {
-  const writes = body.map(
-    ({
-      pattern,
-      limits: { concurrency, ...flow },
-      description,
-      disabled,
-      precondition,
-      permit_units: permitUnits,
-    }) => ({
-      ...readPattern(pattern),
-      concurrency: concurrency ?? undefined,
-      flow,
-      permitUnits,
-      description: description ?? undefined,
-      disabled,
-      precondition:
-        precondition.type === "does_not_exist"
-          ? ({ kind: "does-not-exist" } as const)
-          : precondition.type === "matches"
-            ? ({ kind: "matches", version: precondition.version } as const)
-            : ({ kind: "none" } as const),
-    }),
-  );
+  const writes = body.map(({ limits, precondition, ...rule }) => ({
+    ...readRule({ ...rule, ...limits }),
+    precondition:
+      precondition.type === "does_not_exist"
+        ? ({ kind: "does-not-exist" } as const)
+        : precondition.type === "matches"
+          ? ({ kind: "matches", version: precondition.version } as const)
+          : ({ kind: "none" } as const),
+  }));
   const written = await rules.put(writes, { isDryRun });
   const namesFlow = writes.some(({ flow }) => Object.keys(flow).length > 0);
   if (!isDryRun) {
@@ -220,16 +206,19 @@ export const ruleListSchema = z.array(
 );
 
 export function readRuleList(list: z.output<typeof ruleListSchema>): readonly RuleDeclaration[] {
-  return list.map(
-    ({ pattern, concurrency, description, disabled, permit_units: permitUnits, ...flow }) => ({
-      ...readPattern(pattern),
-      concurrency: concurrency ?? undefined,
-      flow,
-      permitUnits,
-      description: description ?? undefined,
-      disabled,
-    }),
-  );
+  return list.map(readRule);
+}
+
+function readRule(rule: z.output<typeof ruleListSchema>[number]) {
+  const { pattern, concurrency, description, disabled, permit_units: permitUnits, ...flow } = rule;
+  return {
+    ...readPattern(pattern),
+    concurrency: concurrency ?? undefined,
+    flow,
+    permitUnits,
+    description: description ?? undefined,
+    disabled,
+  };
 }
 
 const putRuleSet = route({
