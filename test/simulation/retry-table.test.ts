@@ -4,8 +4,16 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { assertPresent } from "#base/assert";
 import type { InvocationId } from "#core/model/index";
+import { DataDirectory } from "../../cluster/membership/data-directory.ts";
+import {
+  decodeNodesDocument,
+  encodeNodesDocument,
+  NODES_DOCUMENT,
+} from "../../cluster/membership/nodes-document.ts";
+import { editDocument } from "../../cluster/metadata/edit-document.ts";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 import type { Handler } from "./nodes/sim-attempt.ts";
@@ -129,6 +137,37 @@ test("a retry keeps its time and its error in a restore with other partitions", 
   ledger.isBroken = false;
   await copy.world.runFor(30 * MINUTE);
   expect([sorted(ledger.ends), ledger.starts.length]).toEqual([numbers(8), 16]);
+});
+
+test("a retry that was planned before an upgrade's finish keeps its time after it", async () => {
+  const format = vi.spyOn(DataDirectory.prototype, "formatVersion", "get").mockReturnValue(6);
+  onTestFinished(() => format.mockRestore());
+  const { bank, ledger, send, inMemory, view } = await start();
+  ledger.isBroken = true;
+  const [id] = await send("/Pay/twice/send", 8);
+  await bank.world.runFor(MINUTE);
+  expect(inMemory()).toBe(8);
+
+  // This build has made the cluster, so its document has no upgrade to finish yet.
+  const { metadata } = assertPresent(bank.cluster.servers[0]?.cluster, "the node runs");
+  const unfinishing = editDocument(
+    metadata,
+    NODES_DOCUMENT,
+    (stored) =>
+      stored && encodeNodesDocument({ ...decodeNodesDocument(stored.contents), format: 6 }),
+  );
+  await bank.world.settle(unfinishing);
+  format.mockRestore();
+  await bank.operate("cluster.finishUpgrade");
+  await bank.world.runFor(MINUTE);
+  expect(inMemory()).toBe(0);
+  bank.cluster.servers[0]?.crash();
+  await bank.cluster.recover();
+  await bank.world.runFor(50 * MINUTE);
+
+  expect([ledger.starts.length, await view(id)]).toMatchObject([8, { state: "failing", tries: 1 }]);
+  await bank.world.runFor(30 * MINUTE);
+  expect([ledger.starts.length, await view(id)]).toMatchObject([16, { state: "paused" }]);
 });
 
 test("a retry whose key is destroyed ends without its back-off, and no other does", async () => {

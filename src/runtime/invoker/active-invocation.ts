@@ -77,6 +77,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** Back-off errors (such as 429) in the current series of failures. */
   rejectionCount = 0;
   skipped: SkippedAttempts | undefined;
+  /** True if the last back-off was long, and an unfinished upgrade has kept it in memory. */
+  hasUnstoredRetry = false;
   /** True if a test has cut this attempt's connection, so that its failure does not count. */
   isInterrupted = false;
   /** The queue in which the invocation backs off, and the one that has started this attempt. */

@@ -52,6 +52,7 @@ import {
   concludeFailedAttempt,
   type FailedAttempt,
   type FailureContext,
+  lateRetryReportOf,
 } from "./retries/after-failure.ts";
 import { examineFailure } from "./retries/examine-failure.ts";
 import { FailureLog } from "./retries/failure-log.ts";
@@ -197,10 +198,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#makeReady(active);
   }
 
-  reviewLimits(host: InvokerHost): void {
-    for (const active of this.#invocations.values()) {
-      if (active.host === host && active.holdsSlot && this.#isLimited(active))
-        this.#limitPreemption.watch(active);
+  review(host: InvokerHost): void {
+    for (const active of this.#invocations.values().filter((each) => each.host === host)) {
+      if (active.holdsSlot && this.#isLimited(active)) this.#limitPreemption.watch(active);
+      const late = lateRetryReportOf(active);
+      if (late !== undefined) this.#leaveWith(active, late);
     }
   }
 
@@ -326,13 +328,14 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const active = this.#invocations.get(invocationId);
     // If the invocation has left the invoker, its last report is already on its way.
     if (active?.token !== token) return;
-    if (active.stream !== undefined) {
-      active.stream.askToSuspend({ withholds: true });
-      return;
-    }
+    if (active.stream !== undefined) active.stream.askToSuspend({ withholds: true });
+    else this.#leaveWith(active, { kind: "pause", cause: undefined, isAskedFor: true });
+  }
+
+  #leaveWith(active: ActiveInvocation, event: AttemptEvent): void {
     this.#deactivate(active);
     this.#keepUntilApplied(active);
-    active.report([{ kind: "pause", cause: undefined, isAskedFor: true }]);
+    active.report([event]);
   }
 
   abort(invocationId: InvocationId): void {

@@ -61,10 +61,10 @@ export interface NodeInvoker extends Invoker {
    */
   atWork(asksToSuspend: boolean): readonly TrackedInvocation[];
   /**
-   * Checks which running attempts of a partition are under a limit, after its rules have changed,
-   * so that they can be preempted.
+   * Follows a change of a partition's rules or format. Running attempts that are now under a limit
+   * can then be preempted, and long back-offs that can now be stored leave the memory.
    */
-  reviewLimits(host: InvokerHost): void;
+  review(host: InvokerHost): void;
   /** Returns the monotonic time at which the next retry or timeout is due. */
   nextDeadlineMs(): number | undefined;
   /** Returns the time of the next retry, in memory or in the store. It is infinite without one. */

@@ -73,7 +73,8 @@ export class WaitingRetries {
     const fallen = await poll(() => this.#findFallenCounts(), { timeoutMs: 10_000 });
     ledger.check("after the finish, SQL shows no lower count", fallen === false, () => `${fallen}`);
     for (const [name, payment] of this.#payments) {
-      const times = this.#startsAfterFinish(payment);
+      // The retry that was planned before the finish keeps its time too.
+      const times = payment.startsMs.slice(-this.#startsAfterFinish(payment).length - 1);
       const gaps = times.slice(1).map((ms, index) => ms - (times[index] as number));
       const isPunctual = gaps.every((ms) => ms >= DELAYS_MS[payment.handler]);
       ledger.check(

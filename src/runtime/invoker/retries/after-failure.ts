@@ -70,10 +70,22 @@ export function concludeFailedAttempt(
   const isLong = Math.ceil(decision.delayMs) >= LONG_BACKOFF_MS;
   const isCrowded = retries.countHeld(active.service) >= context.heldRetriesMax;
   const isQueued = (isLong || isCrowded) && active.host.storesRetries?.() === true;
+  active.hasUnstoredRetry = isLong && !isQueued;
   const limits = isLimited && failureReportForLimits(failed, isLong || isQueued, rejection);
   const retry = storedRetryOf(active, isQueued);
   events.push({ kind: "fail-attempt", cause, retry, ...(limits && { limits }) });
   return isQueued ? "queued" : "held";
+}
+
+/**
+ * Returns the report that queues a long back-off which began before the partition could store it.
+ * It repeats the last failure, and adds no event to the journal.
+ */
+export function lateRetryReportOf(active: ActiveInvocation): AttemptEvent | undefined {
+  const { hasUnstoredRetry, phase, nextRetryAtMs, lastFailure: cause, host } = active;
+  if (!hasUnstoredRetry || phase !== "backing-off" || host.storesRetries?.() !== true) return;
+  if (nextRetryAtMs === undefined || cause === undefined) return;
+  return { kind: "fail-attempt", cause, retry: storedRetryOf(active, true), isOwnEvent: false };
 }
 
 /** Applies the retry policy, and updates the invocation's counts. */

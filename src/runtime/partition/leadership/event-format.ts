@@ -21,7 +21,7 @@ export function adaptEventsToFormat(
   const events = formatAllows(format, "waits") ? sided : sided.map(withoutRejection);
   const last = events.at(-1);
   if (last === undefined || !formatAllows(format, "event-notes")) return events;
-  if (last.kind === "fail-attempt") return events.with(-1, { ...last, isOwnEvent: true });
+  if (last.kind === "fail-attempt") return events.with(-1, { isOwnEvent: true, ...last });
   if (last.kind === "end") return events.with(-1, END);
   return last.kind === "fail" ? events.with(-1, { ...last, notesCancel: true }) : events;
 }

@@ -258,7 +258,7 @@ export class PartitionLeader implements InvokerHost {
   /** Proposes the node's rules (such as limits) to the partition, and notifies the tasks. */
   updateRules(rules: readonly PartitionRule[]): void {
     const command = { kind: "update-rules", rules } as const;
-    const review = () => this.#options.services.invoker.reviewLimits(this);
+    const review = () => this.#options.services.invoker.review(this);
     this.#proposeInTurn("rules", command, () => this.#propose(command, review));
     for (const task of this.#tasks) task.onRules?.();
   }
