@@ -144,6 +144,8 @@ async function withAttempts(
 type StatusRow = readonly [InvocationId, InvocationStatus];
 
 function failureBytesOf([, status]: StatusRow): number {
+  const failure = status.kind === "invoked" ? status.retry?.cause?.failure : undefined;
+  if (failure !== undefined) return failure.message.length + (failure.stacktrace?.length ?? 0);
   return status.kind === "completed" && status.result.kind === "failure"
     ? bytesOf(status.result)
     : 0;
