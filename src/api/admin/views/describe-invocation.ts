@@ -131,7 +131,9 @@ function afterOf(invocation: DescribedInvocation): string {
 }
 
 function errorOf({ failure }: DescribedInvocation): Parts {
-  return failure === null ? [plain(".")] : [plain(": "), quoted(failure.message), plain(".")];
+  if (failure === null) return [plain(".")];
+  const end = /[.!?]$/.test(failure.message) ? [] : [plain(".")];
+  return [plain(": "), quoted(failure.message), ...end];
 }
 
 function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts {
