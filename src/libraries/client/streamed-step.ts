@@ -72,8 +72,9 @@ export function* streamedStep<Message, T>(
   return written.result;
 }
 
+/** A step that runs out of time is cancelled too. */
 function isCancelled(error: unknown): boolean {
-  return error instanceof Error && error.name === "CancelledError";
+  return error instanceof Error && ["CancelledError", "TimeoutError"].includes(error.name);
 }
 
 interface DraftRun {

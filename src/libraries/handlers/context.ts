@@ -1,5 +1,6 @@
 /** The context that handlers get: that of the SDK, with the features of Stet. */
 import type * as restate from "@restatedev/restate-sdk/fetch";
+import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
@@ -7,13 +8,14 @@ import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
 import { readBudget } from "./permits.ts";
-import { Scheduler } from "./scheduler.ts";
+import { Rounds } from "./rounds.ts";
+import { Scheduler, type Step } from "./scheduler.ts";
 import { limitedStep, type PlainStep, plainStep, type StepOptions } from "./steps.ts";
 import { openStream, type Stream } from "./streams.ts";
 
 /**
- * Steps, approvals and callbacks begin when they are awaited. `Promise.all` may combine what these
- * methods return, but not with promises of the SDK.
+ * Steps, approvals and callbacks begin when they are awaited. `Promise.all`, `Promise.race` and
+ * async functions may combine them with each other, and with the promises of the SDK.
  */
 export interface Features<Tenant = string> {
   /** The scope of this call. */
@@ -26,7 +28,12 @@ export interface Features<Tenant = string> {
     name: string,
     action: (run: StepRun) => T | Promise<T>,
     options?: StepOptions<T, Unit> & { readonly serde?: restate.Serde<T> },
-  ): Promise<T>;
+  ): Step<T>;
+  /**
+   * Runs a block that no `catch` or `allSettled` keeps going after a cancellation: each use of its
+   * context then throws a `CancelledError`, and so does the block. The outer context can clean up.
+   */
+  stoppable<T>(body: (context: this) => Promise<T>): Promise<T>;
   /** Returns the stream of this name. A confined handler reaches only those of its tenant. */
   stream<Message = string>(name: string): Stream<Message>;
   /** Asks a person, and returns the first choice that is made, or undefined after the timeout. */
@@ -64,32 +71,42 @@ export interface WorkflowSharedContext<TState extends State = Untyped, Tenant = 
   extends restate.WorkflowSharedContext<TState>,
     Features<Tenant> {}
 
-/** Each attempt has one extension, so that all its operations share a scheduler. */
-const extensions = new WeakMap<object, object>();
+/** Each attempt has one loop, also if a process has loaded two copies of the library. */
+const EXTENSION = Symbol.for("stet-library.extension");
+/** These methods return clients, which make their calls through the context. */
+const CLIENT_FACTORY = /^scope$|[cC]lient$/;
 
-/** Adds the features of Stet to a plain context of the SDK, which stays unchanged. */
+type Extended = { [EXTENSION]?: object };
+
+/** Adds the features of Stet to a plain context of the SDK, and lets both wait side by side. */
 export function extend<Plain extends restate.Context>(
   context: Plain,
 ): Plain & Features<string | undefined> {
-  let extended = extensions.get(context);
-  if (extended === undefined) {
-    extended = createExtension(context);
-    extensions.set(context, extended).set(extended, extended);
-  }
-  return extended as Plain & Features<string | undefined>;
+  return ((context as Extended)[EXTENSION] ?? attach(context, new Rounds(context))) as never;
 }
 
-function createExtension(context: restate.Context): object {
-  const scheduler = new Scheduler();
+/** Runs a handler of the library with its context. */
+export function host<T>(context: restate.Context, handler: (context: never) => Promise<T>) {
+  const rounds = new Rounds(context);
+  return rounds.host(() => handler(attach(context, rounds) as never));
+}
+
+function attach(context: restate.Context & Extended, rounds: Rounds): object {
+  context[EXTENSION] = createExtension(context, new Scheduler(rounds));
+  return context[EXTENSION];
+}
+
+function createExtension(context: restate.Context, scheduler: Scheduler): object {
   const features = createFeatures(context, scheduler);
   return new Proxy(context, {
-    get(_, name) {
+    get(_, name, extension: object) {
+      if (name === EXTENSION) return extension;
       const owner = Object.hasOwn(features, name) ? features : context;
       const member: unknown = Reflect.get(owner, name);
-      if (typeof member !== "function") return member;
+      if (typeof member !== "function" || typeof name !== "string") return member;
       return (...parameters: unknown[]) => {
-        if (name !== "request") scheduler.requireIdle(`context.${String(name)}`);
-        return member.apply(owner, parameters);
+        if (name !== "request") scheduler.requireUsable(`context.${name}`, name === "run");
+        return member.apply(CLIENT_FACTORY.test(name) ? extension : owner, parameters);
       };
     },
   });
@@ -104,10 +121,23 @@ function createFeatures(
     step<T>(name: string, action: PlainStep<T>["action"], given?: object) {
       const { serde, ...options }: { serde?: restate.Serde<T> } = given ?? {};
       const create = (run: RunStep) => plainStep(context, { name, action, serde }, run);
-      return scheduler.schedule(limitedStep(context, options, create));
+      return scheduler.step(limitedStep(context, options, create), name);
+    },
+    async stoppable(body) {
+      const { rounds } = scheduler;
+      const { cancellations } = rounds;
+      const requireGoing = (): void => {
+        if (rounds.cancellations > cancellations) throw new CancelledError();
+      };
+      const inner = createExtension(context, new Scheduler(rounds, requireGoing));
+      try {
+        return await body(inner as never);
+      } finally {
+        requireGoing();
+      }
     },
     stream: (name) => openStream(context, scheduler, name),
-    approval: (options) => scheduler.schedule(approval(context, scheduler, options)),
+    approval: (options) => scheduler.schedule(approval(context, options)),
     callback: (options) => scheduler.schedule(callback(context, options)),
     list({ name }, { allScopes, ...query } = {}) {
       const call = listCall(name, { ...(query as ListQuery), all_scopes: allScopes });

@@ -1,10 +1,11 @@
 /** Defines services, objects and workflows of the SDK from typed options. */
 import * as restate from "@restatedev/restate-sdk/fetch";
+import { ORDER_METADATA } from "#core/model/library-order";
 import { declaredToolOf } from "#core/model/tools";
 import {
   type Context,
-  extend,
   type Features,
+  host,
   type ObjectContext,
   type WorkflowContext,
   type WorkflowSharedContext,
@@ -20,6 +21,8 @@ import {
   type ToolOption,
 } from "./metadata.ts";
 import type { IndexField, IndexValues } from "./paths.ts";
+import { ORDER } from "./rounds.ts";
+import { requireKnownSdk } from "./sdk-internals.ts";
 
 type Handler<TContext> = (context: TContext, input: never) => Promise<unknown>;
 /** Keeps the compiler from inferring a handler's input from the place where the handler is used. */
@@ -207,6 +210,7 @@ type SdkWrapper = (options: object, action: never) => unknown;
 
 /** @param wrapperOf selects the SDK's function for the kind of a handler */
 function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) => SdkWrapper) {
+  requireKnownSdk();
   const { name, handlers, state: _, scope = "confined", ...rest } = definition as AnyDefinition;
   const { description, metadata, options, ...own } = rest;
   const wrapped = Object.entries(handlers).map(([handlerName, given]) => {
@@ -214,7 +218,7 @@ function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) 
     if (Object.getOwnPropertySymbols(given).length > 0) return [handlerName, given];
     const parts = handlerParts.get(given) ?? { action: given, options: {}, isShared: false };
     const run = (context: restate.Context, input: never) =>
-      parts.action(extend(context) as never, input);
+      host(context, (extended) => parts.action(extended, input));
     const sdkOptions = toSdkOptions(parts, `The handler ${name}/${handlerName}`);
     return [handlerName, wrapperOf(handlerName, parts.isShared)(sdkOptions, run as never)];
   });
@@ -229,7 +233,7 @@ function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) 
 
 function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {
   const { description, metadata: plain, options, input: schema, ...own } = given;
-  const metadata = { ...plain, ...metadataOfHandler(own, owner) };
+  const metadata = { ...plain, ...metadataOfHandler(own, owner), [ORDER_METADATA]: ORDER };
   const isTool = declaredToolOf(metadata) !== undefined;
   const takesInput = action.length > 1;
   const input = inputSerdeOf({ schema, serde: options?.input, isTool, takesInput }, owner);

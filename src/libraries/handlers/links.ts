@@ -9,7 +9,6 @@ import { errorMessage } from "#base/error-message";
 import { JSON_SERDE, JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import { printDuration, refuseUnknown } from "./checks.ts";
-import type { Scheduler } from "./scheduler.ts";
 
 /** A question with a link for each answer. Whoever has a link can give that answer. */
 export interface ApprovalRequest<Choice extends string = string> {
@@ -47,7 +46,6 @@ export interface CallbackOptions<T> {
 
 export function* approval<Choice extends string>(
   context: Context,
-  scheduler: Scheduler,
   { title, choices, timeout, send, show, ...others }: ApprovalOptions<Choice>,
 ): Operation<Choice | undefined> {
   refuseUnknown(others, "An approval");
@@ -58,7 +56,7 @@ export function* approval<Choice extends string>(
   const { urls, expiresAt, answered } = yield* createLinks(context, timeout, buttons);
   const links = Object.fromEntries(choices.map((choice, index) => [choice, urls[index]]));
   const request = { title, links, expiresAt } as ApprovalRequest<Choice>;
-  const shown = scheduler.callHandler(() => show?.(request));
+  const shown = show?.(request);
   // Nothing awaits an async `show`, so its failure would end the whole process.
   if (shown instanceof Promise) shown.catch((error) => context.console.error("show failed", error));
   if (send !== undefined) yield* deliver(context, "send the approval", () => send(request));

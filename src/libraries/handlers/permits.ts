@@ -1,5 +1,10 @@
 /** A handler's calls of the built-in service `stet.limits`: permits for steps, and budgets. */
-import { type Context, type Duration, TerminalError } from "@restatedev/restate-sdk/fetch";
+import {
+  type Context,
+  type Duration,
+  TerminalError,
+  TimeoutError,
+} from "@restatedev/restate-sdk/fetch";
 import { asLimitComponent } from "#core/model/flow/call-template";
 import { type Budget, type BudgetJson, budgetOf, lowestBudget } from "#libraries/client/budget";
 import { JSON_SERDES } from "#libraries/client/json-serde";
@@ -74,18 +79,25 @@ export function permitOf<T>(context: Context, options: PermitOptions<T, string>)
     context.genericSend({ ...LIMITS, method: "release", parameter: { permit, used: amounts } });
     permit = undefined;
   };
+  const refund = () => release(Object.fromEntries(limit.units.map((unit) => [unit, 0])));
   return {
     *acquire() {
+      const request = context.genericCall({ ...LIMITS, method: "acquire", parameter });
       try {
-        permit = yield* wait(context.genericCall({ ...LIMITS, method: "acquire", parameter }));
+        permit = yield* wait(request);
       } catch (error) {
+        if (error instanceof TimeoutError) {
+          // Only a cancellation withdraws a request, so the step gives its late permit back.
+          permit = yield* wait(request);
+          refund();
+        }
         if (!(error instanceof TerminalError) || error.code !== 429) throw error;
         throw new LimitError(error, context.request().scope);
       }
     },
     release: () => release(),
     settle: (result) => release(used && readUsed(context, limit, () => used(result))),
-    refund: () => release(Object.fromEntries(limit.units.map((unit) => [unit, 0]))),
+    refund,
   };
 }
 

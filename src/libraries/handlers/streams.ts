@@ -16,7 +16,7 @@ import type {
 import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { printDuration, refuseUnknown } from "./checks.ts";
 import { backingOff } from "./provider-errors.ts";
-import type { Scheduler } from "./scheduler.ts";
+import type { Scheduler, Step } from "./scheduler.ts";
 import { encodeResult, limitedStep, type StepOptions } from "./steps.ts";
 
 type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
@@ -59,7 +59,7 @@ export interface Stream<Message> {
     name: string,
     action: (draft: Draft<Message>) => T | Promise<T>,
     options?: StepOptions<T, Unit> & DraftOptions,
-  ): Promise<T>;
+  ): Step<T>;
   /** Appends messages exactly once. Each call is a journal entry, so use `run` for tokens. */
   append(...messages: [Message, ...Message[]]): Promise<StreamEnd>;
   /** Creates the stream, or changes its settings. */
@@ -87,7 +87,7 @@ export function openStream<Message>(
   stream: string,
 ): Stream<Message> {
   const call = <T>(method: string, parameter?: object) => {
-    scheduler.requireIdle(`stream.${method}`);
+    scheduler.requireUsable(`stream.${method}`);
     return context.genericCall<object, T>(streamCall(stream, method, parameter));
   };
   const tracked = <T>(method: string, parameter?: object) =>
@@ -102,7 +102,7 @@ export function openStream<Message>(
       };
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
-      return scheduler.schedule(
+      return scheduler.step(
         limitedStep(context, options, (run) => streamedStep({ ...step, run }, draft)),
       );
     },

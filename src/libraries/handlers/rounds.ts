@@ -1,0 +1,216 @@
+/** Runs the library's operations on an attempt's loop, and decides when the handler sees each end. */
+import { AsyncResource } from "node:async_hooks";
+import {
+  CancelledError,
+  type Context,
+  type Duration,
+  TerminalError,
+  TimeoutError,
+} from "@restatedev/restate-sdk/fetch";
+import { ORDER_HEADER } from "#core/model/library-order";
+import type { Operation } from "#libraries/client/operation";
+import { Loop, type LoopOwner } from "./loop.ts";
+import type { SdkPromise } from "./sdk-internals.ts";
+
+/** The order that this library declares for new calls. Calls without one have that of 0.5.0. */
+export const ORDER = "2";
+
+type Outcome = { readonly value: unknown } | { readonly error: unknown };
+type Awaitable = Promise<unknown> & SdkPromise;
+
+/** The operations that a handler has begun together, in that order. */
+interface Round {
+  readonly tasks: readonly Task[];
+  /** These have not ended. A failure of any task waits for them. */
+  readonly steps: Set<Task>;
+  hasReported: boolean;
+}
+
+/** An operation, from its creation to its report. */
+export class Task {
+  readonly operation: Operation<unknown>;
+  readonly isStep: boolean;
+  readonly result = Promise.withResolvers<unknown>();
+  /** The async context of the place where the handler has made the operation. */
+  readonly scope = new AsyncResource("StetOperation");
+  readonly deadlines: Awaitable[] = [];
+  round: Round | undefined;
+  awaited: Awaitable | undefined;
+  outcome: Outcome | undefined;
+  isCancelled = false;
+  isReported = false;
+
+  constructor(operation: Operation<unknown>, isStep: boolean) {
+    this.operation = operation;
+    this.isStep = isStep;
+  }
+}
+
+/**
+ * A success is reported at once. A failure waits for the steps of its round, so that the `catch`
+ * around a `Promise.all` can undo them. In the old order, every outcome waits for its whole round.
+ */
+export class Rounds implements LoopOwner {
+  readonly loop: Loop;
+  readonly isOldOrder: boolean;
+  isInOperation = false;
+  /** Counts the cancellations that the handler has got. */
+  cancellations = 0;
+  readonly #context: Context;
+  #collected: Task[] = [];
+  /** These tasks wait for a promise, in the order in which they began to. */
+  readonly #waiting = new Set<Task>();
+  /** Is set once the handler has ended. */
+  #onQuiet: (() => void) | undefined;
+
+  constructor(context: Context) {
+    const order = context.request().headers.get(ORDER_HEADER);
+    if (order !== undefined && order !== ORDER) {
+      throw new Error(`This call needs a newer stet-library: its journal has the order ${order}`);
+    }
+    this.isOldOrder = order === undefined;
+    this.#context = context;
+    this.loop = new Loop(context, this);
+  }
+
+  /** Runs a handler. Its end waits for what has to be recorded first. */
+  async host<T>(handler: () => Promise<T>): Promise<T> {
+    let retried: Error | undefined;
+    try {
+      return await handler();
+    } catch (error) {
+      if (!(error instanceof TerminalError)) retried = new Error("The handler has failed");
+      throw error;
+    } finally {
+      if (retried === undefined && !this.loop.hasFault) await this.#finishSteps();
+      else await this.loop.drain(retried ?? new Error("The handler has ended"));
+    }
+  }
+
+  /** Adds a task to the next round. `name` is that of a step whose entries have nothing else. */
+  start(task: Task, name?: string): Promise<unknown> {
+    if (this.#onQuiet === undefined && this.loop.admits(name)) this.#collected.push(task);
+    return task.result.promise;
+  }
+
+  /** Stops a task that has started, unless it ends within this time. */
+  limit(task: Task, duration: Duration | number): void {
+    if (task.outcome !== undefined || task.isReported) return;
+    const deadline = this.#context.sleep(duration) as unknown as Awaitable;
+    task.deadlines.push(deadline);
+    // A cancellation rejects the sleep, and reaches the task by itself.
+    deadline.then(
+      () => this.#timeOut(task),
+      () => undefined,
+    );
+  }
+
+  begin(): boolean {
+    const tasks = this.#collected;
+    if (tasks.length === 0 || this.#onQuiet !== undefined) return false;
+    this.#collected = [];
+    const steps = new Set(tasks.filter(({ isStep }) => isStep || this.isOldOrder));
+    const round = { tasks, steps, hasReported: false };
+    for (const task of tasks) task.round = round;
+    for (const task of tasks) this.#resume(task, { value: undefined });
+    return true;
+  }
+
+  cancel(): void {
+    this.cancellations++;
+    const error = new CancelledError();
+    const tasks = [...this.#waiting];
+    for (const round of this.isOldOrder ? [] : new Set(tasks.map((task) => task.round))) {
+      for (const held of round?.tasks ?? []) held.outcome &&= { error };
+    }
+    for (const task of tasks) {
+      task.isCancelled = true;
+      this.#resume(task, { error });
+    }
+  }
+
+  #timeOut(task: Task): void {
+    if (task.outcome !== undefined || task.isReported) return;
+    const error = new TimeoutError();
+    // The operation cleans up by itself, and nothing waits for that.
+    this.#report(task, { error });
+    this.#resume(task, { error });
+    this.#release(task);
+  }
+
+  #resume(task: Task, outcome: Outcome): void {
+    if (task.awaited !== undefined) this.loop.forget(task.awaited);
+    task.awaited = undefined;
+    this.#waiting.delete(task);
+    const { operation, scope } = task;
+    try {
+      this.isInOperation = true;
+      const next = scope.runInAsyncScope(() =>
+        "error" in outcome ? operation.throw(outcome.error) : operation.next(outcome.value),
+      );
+      if (next.done) task.outcome = { value: next.value };
+      else this.#await(task, next.value as Awaitable);
+    } catch (error) {
+      task.outcome = { error };
+    } finally {
+      this.isInOperation = false;
+    }
+    if (task.outcome !== undefined) this.#release(task);
+  }
+
+  #await(task: Task, promise: Awaitable): void {
+    const resume = (outcome: Outcome) => {
+      if (task.awaited === promise) this.#resume(task, outcome);
+    };
+    task.awaited = promise;
+    this.#waiting.add(task);
+    promise.then(
+      (value) => resume({ value }),
+      (error: unknown) => resume({ error }),
+    );
+    // The SDK names a promise only when it is first awaited.
+    this.loop.onAwait(promise);
+  }
+
+  /** Reports the outcomes that are due, now that this task has ended or run out of time. */
+  #release(task: Task): void {
+    for (const deadline of task.deadlines.splice(0)) this.loop.forget(deadline);
+    const { tasks, steps } = task.round as Round;
+    const wasLast = steps.delete(task) && steps.size === 0;
+    const isEarly = ({ outcome }: Task) => !this.isOldOrder && outcome && "value" in outcome;
+    // The failures that were held come before the success that they have waited for.
+    const held = wasLast ? tasks.filter((each) => !isEarly(each)) : [];
+    for (const each of steps.size === 0 || isEarly(task) ? [...held, task] : []) {
+      if (each.outcome !== undefined) this.#report(each, each.outcome);
+    }
+    if (!this.#waiting.values().some((each) => !each.isReported)) this.#onQuiet?.();
+  }
+
+  #report(task: Task, outcome: Outcome): void {
+    if (task.isReported) return;
+    task.isReported = true;
+    if (this.#onQuiet !== undefined) return;
+    if ("error" in outcome) task.result.reject(outcome.error);
+    else task.result.resolve(outcome.value);
+    // A step that has run out of time is no winner of a race.
+    if (task.outcome !== undefined) (task.round as Round).hasReported = true;
+  }
+
+  /**
+   * Waits for the steps that have lost a race within their round, since those always finish, and
+   * for the cancelled ones that still clean up. All else stops with the attempt.
+   */
+  #finishSteps(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onQuiet = resolve;
+    for (const task of this.#waiting) {
+      const { isStep, isReported, isCancelled, round } = task;
+      if (isStep && !isReported && (isCancelled || round?.hasReported === true)) continue;
+      this.#waiting.delete(task);
+    }
+    const kept = [...this.#waiting].flatMap(({ awaited, deadlines }) => [awaited, ...deadlines]);
+    this.loop.keep(new Set(kept));
+    if (kept.length === 0) resolve();
+    return promise;
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Everything that the library uses of the SDK's private parts. The SDK waits for each promise in a
+ * loop of its own, and two of those fail side by side. So `takeOver` replaces that method on one
+ * context, and shows its journal's writes to the caller. No other file may do either.
+ */
+import { RestatePromise } from "@restatedev/restate-sdk/fetch";
+
+/** The package declares the same as its peer. */
+export const SDK_VERSION = "1.17.2";
+
+/** The handles of results in the SDK's core, as a tree of combinators. */
+export type Future = { readonly Single: number } | { readonly [combinator: string]: Future[] };
+
+export interface SdkPromise {
+  /** Returns null once the promise needs nothing more from the journal. */
+  unresolvedFuture(): Future | null;
+  /** Takes the results that the core has read. It reads no further ones. */
+  tryComplete(): Promise<void>;
+  tryCancel(): void;
+}
+
+interface Core {
+  do_progress(future: Future): string | { readonly ExecuteRun: number };
+  is_completed(handle: number): boolean;
+}
+
+interface Executor {
+  doProgress(promise: SdkPromise): Promise<void>;
+  errorCallback(error: unknown): void;
+  readonly outputPump: { awaitNextProgress(): Promise<void> };
+  readonly runClosuresTracker: { executeRun(handle: number): void };
+  readonly externalProgressChannel: { awaitNext(): Promise<void>; signal(): void };
+}
+
+interface PrivateContext {
+  coreVm: Core;
+  readonly promisesExecutor: Executor;
+  abortAttempt(error: unknown, ...others: unknown[]): void;
+}
+
+const PROMISE_METHODS = ["unresolvedFuture", "tryComplete", "tryCancel"];
+const CONTEXT_METHODS = [
+  "abortAttempt",
+  ...["do_progress", "is_completed", "sys_run", "sys_end"].map((name) => `coreVm.${name}`),
+  "coreVm.propose_run_completion_failure_transient",
+  "promisesExecutor.doProgress",
+  "promisesExecutor.errorCallback",
+  "promisesExecutor.outputPump.awaitNextProgress",
+  "promisesExecutor.runClosuresTracker.executeRun",
+  "promisesExecutor.externalProgressChannel.awaitNext",
+  "promisesExecutor.externalProgressChannel.signal",
+].map((path) => path.split("."));
+
+/** What the SDK does with a context, as far as the loop has to know. */
+export interface SdkListener {
+  onAwait(promise: SdkPromise): void;
+  /**
+   * Returns the error that forbids a write, if there is one. The SDK then writes nothing, and gives
+   * the handler a promise that never ends.
+   */
+  refuseWrite(write: { readonly runName?: string; readonly isEnd: boolean }): Error | undefined;
+  /** The handler has announced a run whose result the journal lacks. */
+  onRun(handle: number): void;
+  /** @param retry is set for a failure that may end the attempt, and reports it when called */
+  onRunEnd(handle: number, retry?: () => void): void;
+}
+
+export interface Sdk {
+  /** Reads the journal up to the first result that is awaited. It lists the runs that may start. */
+  progress(futures: Future[], runs: Set<number>): "completed" | "cancelled" | "waiting";
+  isCompleted(handle: number): boolean;
+  startRun(handle: number): void;
+  flush(): Promise<void>;
+  /** Resolves when input has arrived, a run has ended, or `wake` was called. */
+  nextEvent(): Promise<void>;
+  wake(): void;
+  failAttempt(error: unknown): void;
+}
+
+/** Checks what can be checked before the first call, so that a process fails when it starts. */
+export function requireKnownSdk(): void {
+  const paths = PROMISE_METHODS.map((name) => [name]);
+  requireMethods(RestatePromise.resolve(undefined), paths);
+}
+
+/** @throws TypeError if the context is not that of a supported SDK */
+export function takeOver(given: object, listener: SdkListener): Sdk {
+  requireMethods(given, CONTEXT_METHODS);
+  const context = given as PrivateContext;
+  const { coreVm: core, promisesExecutor: executor, abortAttempt } = context;
+  let refusal: Error | undefined;
+  executor.doProgress = async (promise) => listener.onAwait(promise);
+  context.abortAttempt = (error, ...others) => {
+    if (error !== refusal) abortAttempt.call(context, error, ...others);
+  };
+  const write = (name: string, [first]: unknown[], call: () => unknown) => {
+    const isEnd = name === "sys_end" || name.startsWith("sys_write_output");
+    const error = listener.refuseWrite({
+      isEnd,
+      ...(name === "sys_run" && { runName: `${first}` }),
+    });
+    refusal = error ?? refusal;
+    if (error !== undefined) throw error;
+    const result = call() as { readonly handle: number; readonly replayed: boolean };
+    if (name === "sys_run" && !result.replayed) listener.onRun(result.handle);
+    return result;
+  };
+  context.coreVm = new Proxy(core, {
+    get(_, name: string) {
+      const member: unknown = Reflect.get(core, name);
+      if (typeof member !== "function") return member;
+      return (...parameters: unknown[]) => {
+        const call = (): unknown => member.apply(core, parameters);
+        if (name.startsWith("sys_")) return write(name, parameters, call);
+        if (!name.startsWith("propose_run_completion")) return call();
+        const mayRetry = name.includes("transient") && !isOnlyAttempt(parameters);
+        listener.onRunEnd(parameters[0] as number, mayRetry ? call : undefined);
+        return mayRetry ? undefined : call();
+      };
+    },
+  });
+  return {
+    progress(futures, runs) {
+      const future = futures.length === 1 ? (futures[0] as Future) : { FirstCompleted: futures };
+      for (;;) {
+        const answer = core.do_progress(future);
+        if (answer === "AnyCompleted") return "completed";
+        if (answer === "CancelSignalReceived") return "cancelled";
+        if (answer === "WaitExternalProgress") return "waiting";
+        if (typeof answer === "string") throw unknownSdkError(`its core answers ${answer}`);
+        runs.add(answer.ExecuteRun);
+      }
+    },
+    isCompleted: (handle) => core.is_completed(handle),
+    startRun: (handle) => executor.runClosuresTracker.executeRun(handle),
+    flush: () => executor.outputPump.awaitNextProgress(),
+    nextEvent: () => executor.externalProgressChannel.awaitNext(),
+    wake: () => executor.externalProgressChannel.signal(),
+    failAttempt: (error) => executor.errorCallback(error),
+  };
+}
+
+export function handlesOf(future: Future): number[] {
+  const [part] = Object.values<number | Future[]>(future);
+  return typeof part === "number" ? [part] : (part ?? []).flatMap(handlesOf);
+}
+
+/** The core makes the failure of such a run terminal. It takes the bound in one of two places. */
+function isOnlyAttempt([, , , , policy, attemptsMax]: unknown[]): boolean {
+  return ((policy as { max_attempts?: number } | undefined)?.max_attempts ?? attemptsMax) === 1;
+}
+
+function requireMethods(owner: object, paths: readonly (readonly string[])[]): void {
+  for (const path of paths) {
+    let member: unknown = owner;
+    for (const name of path) member = (member as Record<string, unknown> | undefined)?.[name];
+    if (typeof member !== "function") throw unknownSdkError(`it has no ${path.join(".")}`);
+  }
+}
+
+function unknownSdkError(problem: string): TypeError {
+  return new TypeError(
+    `stet-library does not know this version of @restatedev/restate-sdk: ${problem}. ` +
+      `Install version ${SDK_VERSION}, or update stet-library`,
+  );
+}
