@@ -153,6 +153,11 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     "Protocol version that it keeps",
     (row) => row.pinnedProtocolVersion,
   ],
+  library_order: [
+    "text",
+    "Order in which stet-library writes its journal",
+    (row) => row.libraryOrder,
+  ],
   trace_id: [
     "text",
     "OpenTelemetry trace that it belongs to",

@@ -142,6 +142,8 @@ export type ResponseSink =
 export interface DeploymentPin {
   readonly deploymentId: DeploymentId;
   readonly protocolVersion: number;
+  /** The order in which `stet-library` writes this journal. See `library-order.ts`. */
+  readonly libraryOrder?: string | undefined;
 }
 
 /** The counters of a journal. Entry indexes count commands and notifications from 0. */

@@ -1,9 +1,10 @@
 /**
  * The order in which `stet-library` gives a handler its results is part of a journal's format. An
- * SDK cannot look ahead in a replay, so the node notes the order in the call's input.
+ * SDK cannot look ahead in a replay, so the node stores the order with the invocation's pin, and
+ * names it in the input of every attempt.
  */
 
 /** The metadata with which a handler declares its order. Version 0.5.0 warns of `stet` names. */
 export const ORDER_METADATA = "library.order";
 /** The header of a call's input that names the order. No caller can set it. */
-export const ORDER_HEADER = "library.order";
+export const ORDER_HEADER = "stet-library-order";

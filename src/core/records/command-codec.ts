@@ -83,7 +83,11 @@ const commandEvent = {
 };
 
 const storedEventCodec = union<AttemptEvent | CompactCommandEvent>({
-  pin: variant(1, { deploymentId: field(1, deploymentIdCodec), protocolVersion: field(2, uint) }),
+  pin: variant(1, {
+    deploymentId: field(1, deploymentIdCodec),
+    protocolVersion: field(2, uint),
+    libraryOrder: optional(3, string),
+  }),
   command: variant(2, commandEvent),
   "lean-command": variant(9, {
     ...commandEvent,

@@ -187,6 +187,8 @@ const FIRST_FORMATS = {
   "stored-retries": 7,
   /** The reports of attempts are numbered, so that an earlier leader can forward them. */
   "carried-attempts": 7,
+  /** An invocation's pin stores the order in which `stet-library` writes its journal. */
+  "library-orders": 7,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

@@ -165,6 +165,7 @@ export const requestIdCodec: Codec<RequestId> = message<RequestId>({
 export const pinCodec: Codec<DeploymentPin> = message<DeploymentPin>({
   deploymentId: field(1, deploymentIdCodec),
   protocolVersion: field(2, uint),
+  libraryOrder: optional(3, string),
 });
 
 export const futureCodec: Codec<Future> = message<Future>({

@@ -88,6 +88,7 @@ export interface AttemptInput {
   readonly idempotencyKey: string | undefined;
   readonly pinnedDeploymentId: DeploymentId | undefined;
   readonly pinnedProtocolVersion: number | undefined;
+  readonly pinnedOrder?: string | undefined;
   /** The whole journal, whose entry 0 is Input. It is empty if the journal is long. */
   readonly entries: readonly JournalEntry[];
   readonly long?: LongJournal | undefined;

@@ -237,6 +237,7 @@ export interface InvocationRow {
   readonly journalRetentionMs: number;
   readonly pinnedDeploymentId: DeploymentId | undefined;
   readonly pinnedProtocolVersion: number | undefined;
+  readonly libraryOrder?: string | undefined;
   readonly journalSize: number;
   /** The journal's size in bytes. Undefined if the journal began before storage format 6. */
   readonly journalBytes?: number | undefined;

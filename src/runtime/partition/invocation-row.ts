@@ -62,6 +62,7 @@ export function invocationRow(
     journalRetentionMs: metadata.retention.journalMs,
     pinnedDeploymentId: details.pin?.deploymentId,
     pinnedProtocolVersion: details.pin?.protocolVersion,
+    libraryOrder: details.pin?.libraryOrder,
     journalSize: details.journalSize,
     journalBytes: journalSizeOf(status).bytes,
     journalCommandsSize: details.commandCount,

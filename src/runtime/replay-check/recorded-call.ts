@@ -25,6 +25,7 @@ export interface RecordedCall {
   readonly createdAtMs: number;
   /** The protocol version that the call began with. */
   readonly protocolVersion: number | undefined;
+  readonly libraryOrder?: string | undefined;
   readonly entries: readonly JournalEntry[];
   readonly hasEnded?: boolean | undefined;
   /**

@@ -82,6 +82,7 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
 const STOPPED = ["backing-off", "paused", "completed"];
 /** The longest chain of restarts that is followed back. */
 const RESTARTS_MAX = 16;
+const ORDERS_PER_QUERY = 500;
 /** Journals are read in pages of about this size, since hex in JSON takes much more memory. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 /** Journals up to this size are read in batches, and larger ones individually. */
@@ -144,6 +145,23 @@ export async function findCallsToReplay(
       earlierSeeds: earlierSeedsOf(row, origins),
     };
   });
+}
+
+/** Returns the order in which `stet-library` has written each of these journals, by id. */
+export async function findLibraryOrders(
+  ask: QueryRows,
+  ids: readonly string[],
+): Promise<ReadonlyMap<string, string | undefined>> {
+  const orders = new Map<string, string | undefined>();
+  for (let from = 0; from < ids.length; from += ORDERS_PER_QUERY) {
+    const page = sqlListOf(ids.slice(from, from + ORDERS_PER_QUERY));
+    // The query names no columns, since Restate and Stet 0.5.0 lack `library_order`.
+    const rows = await ask<{ readonly id: string; readonly library_order?: string }>(
+      `SELECT * FROM sys_invocation_status WHERE id IN (${page})`,
+    );
+    for (const row of rows) orders.set(row.id, row.library_order);
+  }
+  return orders;
 }
 
 /** Returns the service of each of these calls, by id. Omits calls that this client cannot see. */

@@ -9,6 +9,7 @@ import { failsOnOldCode, readOldCodeFailures } from "./old-failures.ts";
 import type { RecordedCall } from "./recorded-call.ts";
 import {
   findCallsToReplay,
+  findLibraryOrders,
   findServicesOfCalls,
   JournalTooLong,
   type QueryRows,
@@ -100,7 +101,13 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   // Fetch one call more than requested, to find out whether any are left out.
   const oneMore = { ...choice, count: choice.count + 1 };
   const found = choice.services.length === 0 ? [] : await findCallsToReplay(ask, oneMore);
-  const calls = found.slice(0, choice.count);
+  const chosen = found.slice(0, choice.count);
+  const ordered = chosen.filter(({ target }) => request.target.readsOrder(target));
+  const orders = await findLibraryOrders(
+    ask,
+    ordered.map(({ id }) => id),
+  );
+  const calls = chosen.map((call) => ({ ...call, libraryOrder: orders.get(call.id) }));
   const draft = new ReplayReportBuilder();
   let done = 0;
   let hasFailed = false;

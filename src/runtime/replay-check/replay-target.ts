@@ -1,5 +1,6 @@
 import { urlPath } from "#base/url-path";
 import type { Manifest, ServiceType, Uint64Halves } from "#core/model/index";
+import { ORDER_METADATA } from "#core/model/library-order";
 import {
   CONTROL_TYPES,
   chooseProtocolVersion,
@@ -119,6 +120,12 @@ export class ReplayTarget {
     return `${service} was a ${before}, and is a ${now} now`;
   }
 
+  /** Returns whether a handler is one of `stet-library` that needs the order of its journals. */
+  readsOrder({ service, handler }: Omit<Callee, "serviceType">): boolean {
+    const { handlers = [] } = this.manifest.services.find(({ name }) => name === service) ?? {};
+    return handlers.some(({ name, metadata }) => name === handler && metadata?.[ORDER_METADATA]);
+  }
+
   /** Replays a call to the end of its journal, without running any function in `ctx.run`. */
   async replay(call: RecordedCall): Promise<ReplayVerdict> {
     const refuse = (message: string): ReplayVerdict => ({ kind: "differs", step: 0, message });
@@ -155,7 +162,7 @@ export class ReplayTarget {
     call: RecordedCall,
     { count, version, randomSeed }: RunOptions,
   ): Promise<HandlerStopMessage> {
-    const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
+    const { id, target, createdAtMs, idempotencyKey, limitKey, libraryOrder } = call;
     const entries = journalWithGuardStep(call.entries, count);
     const input = {
       ...{ target, entries, createdAtMs, randomSeed, limitKey, idempotencyKey },
@@ -167,7 +174,8 @@ export class ReplayTarget {
     };
     const nowMs = Date.now();
     const state = rebuildInitialState(entries);
-    const body = Buffer.concat(encodeReplay(id, input, { version, state, retryCount: 0, nowMs }));
+    const details = { version, libraryOrder, state, retryCount: 0, nowMs };
+    const body = Buffer.concat(encodeReplay(id, input, details));
     const contentType = invocationContentType(version);
     const answer = await this.#exchange({
       path: urlPath`/invoke/${target.service}/${target.handler}`,

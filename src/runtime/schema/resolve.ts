@@ -6,6 +6,7 @@ import {
   type PartialServiceOptions,
   type ServiceOptions,
 } from "#core/model/index";
+import { ORDER_METADATA } from "#core/model/library-order";
 import { capSettingAtMaximum, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
@@ -23,6 +24,9 @@ export interface DeployedHandler {
   readonly service: StoredService;
   readonly handler: StoredHandler;
 }
+
+/** Each invocation stores its order. A library refuses one that was cut, since it knows none. */
+const ORDER_LENGTH_MAX = 16;
 
 /** Applies the options of the service and the defaults of the server to a handler. */
 export function resolveHandler(
@@ -42,6 +46,7 @@ export function resolveHandler(
     output: outputRuleOf(handler.output),
     flow: handlerFlowOf(service, handler),
     scopeRule: declaredScopeRule(service),
+    libraryOrder: handler.metadata?.[ORDER_METADATA]?.slice(0, ORDER_LENGTH_MAX) || undefined,
   };
 }
 

@@ -362,6 +362,7 @@ export class SchemaRegistry {
       contracts: this.#contracts,
       ...allowed,
       allowsWaits: this.#allowsWaits,
+      allowsLibraryOrder: () => this.#allows("library-orders"),
       onUnreadable,
     };
     return new SchemaSnapshot(document, version, defaults, context);

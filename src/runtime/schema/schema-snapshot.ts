@@ -59,7 +59,8 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
   return entry;
 }
 
-interface SnapshotContext extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "onUnreadable"> {
+interface SnapshotContext
+  extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "allowsLibraryOrder" | "onUnreadable"> {
   /**
    * Deployments that the node serves itself. Handlers can call them, but lists do not show them.
    */
@@ -79,6 +80,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly defaults: SchemaDefaults;
   readonly allowsFlow: (() => boolean) | undefined;
   readonly allowsWaits: (() => boolean) | undefined;
+  readonly allowsLibraryOrder: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
   /** Undefined if no service has a contract. */
@@ -115,6 +117,7 @@ export class SchemaSnapshot implements SchemaView {
   ) {
     this.allowsFlow = context.allowsFlow;
     this.allowsWaits = context.allowsWaits;
+    this.allowsLibraryOrder = context.allowsLibraryOrder;
     this.onUnreadable = context.onUnreadable;
     this.contracts = context.contracts;
     this.#allowsConfined = allowsConfined;

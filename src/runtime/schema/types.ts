@@ -65,6 +65,8 @@ export interface ResolvedHandler {
    * cluster's storage format allows flow control.
    */
   readonly scopeRule?: ScopeRule | undefined;
+  /** The order in which `stet-library` writes the journals of new calls. */
+  readonly libraryOrder?: string | undefined;
 }
 
 /** The settings for invoking a Lambda function. */
@@ -156,6 +158,8 @@ export interface SchemaView {
    * leases for waiting calls. If omitted, it is assumed to.
    */
   readonly allowsWaits?: (() => boolean) | undefined;
+  /** Whether all nodes can store a journal's order. If omitted, they are assumed to. */
+  readonly allowsLibraryOrder?: (() => boolean) | undefined;
   /**
    * Called when a metadata template finds no value in a call. It is part of the view so that all
    * code that evaluates templates can reach it.

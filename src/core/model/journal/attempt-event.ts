@@ -31,6 +31,8 @@ export type AttemptEvent =
       readonly kind: "pin";
       readonly deploymentId: DeploymentId;
       readonly protocolVersion: number;
+      /** An invocation that is already pinned takes only this field. */
+      readonly libraryOrder?: string | undefined;
     }
   | {
       readonly kind: "command";

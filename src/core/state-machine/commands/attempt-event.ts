@@ -106,12 +106,12 @@ function applyEvent(
     return "left-invoker";
   }
   switch (event.kind) {
-    case "pin":
-      progress.pin ??= {
-        deploymentId: event.deploymentId,
-        protocolVersion: event.protocolVersion,
-      };
+    case "pin": {
+      const { deploymentId, protocolVersion, libraryOrder } = event;
+      progress.pin ??= { deploymentId, protocolVersion };
+      if (libraryOrder !== undefined) progress.pin = { ...progress.pin, libraryOrder };
       return "goes-on";
+    }
     case "command": {
       noteEntry(progress);
       const commandIndex = draft.appendCommand(event.type, event.body);

@@ -71,7 +71,9 @@ function restartCompleted(
   if (entries === undefined) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   const prefix = cutJournal(entries, from);
   if (prefix === undefined) return { kind: "refused", reason: { kind: "incomplete-prefix" } };
-  const newPin = pinAfterChange(pin, pinChange);
+  // A restart without steps takes the order that its handler declares then.
+  const kept = from === 0 && pin?.libraryOrder ? { ...pin, libraryOrder: undefined } : pin;
+  const newPin = pinAfterChange(kept, pinChange);
   if ("refusal" in newPin) return newPin.refusal;
 
   const id = newInvocationId;

@@ -103,7 +103,7 @@ function resumeWithResult(
   return { kind: "done" };
 }
 
-/** Returns the pin after a change, or a refusal. The protocol version never changes. */
+/** Returns the pin after a change, or a refusal. Only its deployment can change. */
 export function pinAfterChange(
   pin: DeploymentPin | undefined,
   change: PinChange,
@@ -121,5 +121,5 @@ export function pinAfterChange(
     const kind = "protocol-version-unsupported";
     return { refusal: { kind: "refused", reason: { kind, version, deploymentId, range } } };
   }
-  return { pin: { deploymentId, protocolVersion: version } };
+  return { pin: { ...pin, deploymentId } };
 }

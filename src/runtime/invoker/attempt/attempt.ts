@@ -37,7 +37,8 @@ export interface AttemptContext extends CallingHandler {
   readonly target: InvocationTarget;
   readonly deploymentId: DeploymentId;
   readonly version: ProtocolVersion;
-  /** True if the invocation was already bound to a deployment and protocol version. */
+  readonly libraryOrder?: string | undefined;
+  /** True if the invocation was already bound to this deployment, protocol version and order. */
   readonly isPinned: boolean;
   /** The number of journal entries that the attempt replays. */
   readonly knownEntries: number;

@@ -180,8 +180,8 @@ function store(attempt: Attempt, event: AttemptEvent): readonly AttemptAction[] 
   attempt.hasProgress = true;
   if (attempt.isPinned) return [{ kind: "report", event }];
   attempt.isPinned = true;
-  const { deploymentId, version } = attempt.context;
-  const pin: AttemptEvent = { kind: "pin", deploymentId, protocolVersion: version };
+  const { deploymentId, version, libraryOrder } = attempt.context;
+  const pin: AttemptEvent = { kind: "pin", deploymentId, protocolVersion: version, libraryOrder };
   return [
     { kind: "report", event: pin },
     { kind: "report", event },

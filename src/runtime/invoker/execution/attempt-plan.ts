@@ -30,6 +30,7 @@ import type { AttemptContext, ResolveCommand } from "../attempt/attempt.ts";
 import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import type { AttemptInput, EagerState } from "../invoker-contract.ts";
 import type { InvokerLimits } from "../resource-limits.ts";
+import { chooseOrder, withOrderHeader } from "./order-header.ts";
 import type { ReleaseAssignment } from "./release-trial.ts";
 
 /** The deployment, protocol version and options with which an attempt runs. */
@@ -40,6 +41,7 @@ export interface AttemptPlan {
   readonly used?: AttemptContext["used"];
   readonly scopeRule?: ScopeRule | undefined;
   readonly side?: ReleaseAssignment["side"] | undefined;
+  readonly libraryOrder?: string | undefined;
 }
 
 /** A plan, or the reason why there is none. In that case the retry policy decides what follows. */
@@ -95,7 +97,9 @@ export function planAttempt(
     handler.scopeRule && view.allowsFlow?.() !== false
       ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule
       : undefined;
-  return { ok: true, plan: { deployment, version, options, used, scopeRule, side: joined?.side } };
+  const libraryOrder = chooseOrder(input, handler, view);
+  const side = joined?.side;
+  return { ok: true, plan: { deployment, version, options, used, scopeRule, side, libraryOrder } };
 }
 
 /**
@@ -199,7 +203,8 @@ export function attemptContextOf(
     user: input.user,
     deploymentId: deployment.id,
     version,
-    isPinned: input.pinnedDeploymentId !== undefined,
+    libraryOrder: plan.libraryOrder,
+    isPinned: input.pinnedDeploymentId !== undefined && input.pinnedOrder === plan.libraryOrder,
     knownEntries: input.long?.length ?? input.entries.length,
     commandCount,
     hasOutput,
@@ -223,6 +228,7 @@ export function encodeReplay(
   input: AttemptInput,
   details: {
     readonly version: ProtocolVersion;
+    readonly libraryOrder?: string | undefined;
     readonly state: EagerState;
     readonly retryCount: number;
     readonly nowMs: number;
@@ -247,5 +253,5 @@ export function encodeReplay(
     limitKey: isNewest ? input.limitKey : undefined,
     idempotencyKey: isNewest ? input.idempotencyKey : undefined,
   });
-  return encodeFrames(entries, [start]);
+  return encodeFrames(withOrderHeader(entries, details.libraryOrder), [start]);
 }

@@ -21,6 +21,7 @@ import {
 import { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
+import { longWithOrderHeader } from "./order-header.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
 import { NO_OWNER } from "./replay-memory.ts";
 import type { LongReplay } from "./request-writer.ts";
@@ -194,6 +195,7 @@ export class AttemptStarter {
     });
     const replay = encodeReplay(active.invocationId, input, {
       version,
+      libraryOrder: plan.libraryOrder,
       state,
       retryCount: active.failuresSinceEntry,
       nowMs: this.#options.clock.nowMs(),
@@ -258,7 +260,7 @@ export class AttemptStarter {
       leftCount -= entries.length;
       if (leftCount === 0) attempt.unfinishedSteps = search.steps;
     };
-    return { journal, share, onPiece };
+    return { journal: longWithOrderHeader(journal, plan.libraryOrder), share, onPiece };
   }
 
   #failRead(active: ActiveInvocation, error: unknown): void {

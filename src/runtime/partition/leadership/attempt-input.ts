@@ -88,6 +88,7 @@ export function readAttemptInput(
     idempotencyKey: metadata.idempotencyKey,
     pinnedDeploymentId: pin?.deploymentId,
     pinnedProtocolVersion: pin?.protocolVersion,
+    pinnedOrder: pin?.libraryOrder,
     entries: info === undefined ? state.journals.view(id).entries.slice() : [],
     long: info && {
       ...info,

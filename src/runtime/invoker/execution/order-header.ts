@@ -1,0 +1,62 @@
+/**
+ * Tells a handler the order of its journal (`#core/model/library-order`). The first attempt that
+ * records anything decides it, so the way in which a call arrived does not matter.
+ */
+import { ByteReader } from "#base/byte-reader";
+import { decodeInput, encodeInput, isNotificationType, type JournalEntry } from "#core/model/index";
+import { ORDER_HEADER } from "#core/model/library-order";
+import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
+import type { AttemptInput, LongJournal } from "../invoker-contract.ts";
+
+/** The protobuf tag of a header in the Input command. Headers precede the payload. */
+const HEADER_TAG = 0x0a;
+
+/** Returns the stored order, or the declared one while the journal has no steps. */
+export function chooseOrder(
+  { pinnedOrder, entries, long }: AttemptInput,
+  { libraryOrder }: ResolvedHandler,
+  view: SchemaView,
+): string | undefined {
+  if (pinnedOrder !== undefined || libraryOrder === undefined) return pinnedOrder;
+  const hasSteps = long
+    ? long.commandCount > 1
+    : entries.some(({ type }, index) => index > 0 && !isNotificationType(type));
+  return hasSteps || view.allowsLibraryOrder?.() === false ? undefined : libraryOrder;
+}
+
+/** Returns a journal whose input names this order, and none that its caller has sent. */
+export function withOrderHeader(
+  entries: readonly JournalEntry[],
+  order: string | undefined,
+): readonly JournalEntry[] {
+  const [input] = entries;
+  if (input === undefined || (order === undefined && !hasOrderHeader(input.body))) return entries;
+  const { headers, payload } = decodeInput(input.body);
+  const kept = headers.filter(([name]) => name.toLowerCase() !== ORDER_HEADER);
+  if (order !== undefined) kept.push([ORDER_HEADER, order]);
+  return entries.with(0, { ...input, body: encodeInput(kept, payload) });
+}
+
+/** Applies `withOrderHeader` to the first piece of a long journal. */
+export function longWithOrderHeader(journal: LongJournal, order: string | undefined): LongJournal {
+  async function* pieces() {
+    let isFirst = true;
+    for await (const entries of journal.pieces()) {
+      yield isFirst ? withOrderHeader(entries, order) : entries;
+      isFirst &&= entries.length === 0;
+    }
+  }
+  return { ...journal, pieces };
+}
+
+/** Every attempt runs this, so it decodes only names of the right length. */
+function hasOrderHeader(body: Uint8Array): boolean {
+  const reader = new ByteReader(body);
+  while (reader.hasMore && reader.readTag() === HEADER_TAG) {
+    const header = reader.readBytes();
+    if (header[1] !== ORDER_HEADER.length) continue;
+    const name = String.fromCharCode(...header.subarray(2, 2 + ORDER_HEADER.length));
+    if (name.toLowerCase() === ORDER_HEADER) return true;
+  }
+  return false;
+}
