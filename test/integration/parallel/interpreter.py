@@ -46,7 +46,7 @@ class Attempt:
     def __init__(self, ctx: Context) -> None:
         self.key = ctx.key()
         self.number = next(numbers)
-        self.is_over = ctx.request().attempt_finished_event.is_set
+        self.outer = ctx
         self.report(type="attempt", invocation=ctx.request().id)
 
     async def main(self, ctx: Context, program: Any) -> str:
@@ -139,15 +139,18 @@ class Attempt:
                 await self.run(ctx, second)
                 await self.finish(first, begun)
             case "stoppable":
-                await ctx.stoppable(lambda inner: self.run(inner, first))
+                async with ctx.stoppable() as inner:
+                    await self.run(inner, first)
             case "catch":
                 try:
                     await self.run(ctx, first)
                 except restate.TerminalError:
                     await self.run(ctx, second)
                 except asyncio.CancelledError:
-                    # A task that its group has cancelled cleans up too.
-                    if part["style"] == 0 and not self.is_over():
+                    # A task that its group has cancelled cleans up too. If the end of the attempt
+                    # is the cause, the write raises, and the ledger hears no more.
+                    if part["style"] == 0:
+                        self.outer.set("left", part["id"])
                         await self.run(ctx, second)
                     raise
 
