@@ -14,11 +14,12 @@ from ._limit import Budget, KeyedLimit, Limit, Rate, Rule, limit
 from ._links import ApprovalRequest
 from ._lists import ListedObject, ListPage, UnreadableObject
 from ._metadata import Batch, Debounce, Tool, handler_metadata, metadata
+from ._operation import CancelledError, StepTimeoutError
 from ._permits import BudgetStatus, LimitError
 from ._running_steps import attempt, heartbeat
-from ._scheduler import CancelledError
 from ._state import Condition, Field, State
 from ._streams import SharedStream, Stream, StreamEnd, StreamPage
+from ._tasks import as_completed, wait
 from ._tokens import EndUserToken, TokenError, create_token
 
 __all__ = [
@@ -45,6 +46,7 @@ __all__ = [
     "Service",
     "SharedStream",
     "State",
+    "StepTimeoutError",
     "Stream",
     "StreamEnd",
     "StreamPage",
@@ -55,6 +57,7 @@ __all__ = [
     "Workflow",
     "WorkflowContext",
     "WorkflowSharedContext",
+    "as_completed",
     "attempt",
     "create_token",
     "extend",
@@ -62,4 +65,5 @@ __all__ = [
     "heartbeat",
     "limit",
     "metadata",
+    "wait",
 ]

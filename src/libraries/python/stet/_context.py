@@ -2,22 +2,34 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
-import weakref
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from datetime import timedelta
-from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeVar, TypeVarTuple, Unpack, overload
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    Literal,
+    Protocol,
+    Self,
+    TypeVar,
+    TypeVarTuple,
+    Unpack,
+    overload,
+)
 
 import restate
 from restate import RestateDurableFuture, TerminalError
 from restate.serde import Serde
 
-from . import _links
+from . import _links, _tasks
 from ._json import present, read
 from ._limit import Limit, Unit
 from ._links import ApprovalRequest
 from ._lists import ListPage, sort_of, where_of
+from ._operation import Operation
 from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of
+from ._rounds import Rounds
 from ._scheduler import Scheduler
 from ._state import Condition, Field, State
 from ._steps import Action, StepOptions, limited_step, plain_step
@@ -39,8 +51,8 @@ class _Indexed(Protocol):
 class Features:
     """The features of Stet.
 
-    `asyncio.gather` runs several of them in parallel, but must not combine them with the SDK's
-    futures.
+    Steps, approvals and callbacks begin when they are awaited. `asyncio.gather`, `asyncio.wait` and
+    `TaskGroup` may combine them with each other, and with the futures of the SDK.
     """
 
     _scheduler: Scheduler
@@ -54,32 +66,53 @@ class Features:
         return scope
 
     @overload
-    async def step(
+    def step(
         self,
         name: str,
         action: Callable[[*Args], Awaitable[T]],
         /,
         *args: *Args,
         **options: Unpack[StepOptions[T, Unit]],
-    ) -> T: ...
+    ) -> Coroutine[Any, Any, T]: ...
     @overload
-    async def step(
+    def step(
         self,
         name: str,
         action: Callable[[*Args], T],
         /,
         *args: *Args,
         **options: Unpack[StepOptions[T, Unit]],
-    ) -> T: ...
-    async def step(  # type: ignore[misc]  # mypy cannot match *Args with an implementation.
+    ) -> Coroutine[Any, Any, T]: ...
+    def step(  # type: ignore[misc]  # mypy cannot match *Args with an implementation.
         self, name: str, action: Any, /, *args: Any, **options: Unpack[StepOptions[Any, Any]]
     ) -> Any:
         """Runs `action(*args)` like `run_typed`, but under a limit, and backs off after a 429.
 
         If the invocation is cancelled or its attempt ends, an async action is cancelled.
         """
-        step = functools.partial(plain_step, Action(name, action, args))
-        return await self._scheduler.run(limited_step(self._scheduler.context, options, step))
+
+        def create() -> Operation[Any]:
+            step = functools.partial(plain_step, Action(name, action, args))
+            return limited_step(self._scheduler.context, options, step)
+
+        return self._scheduler.step(name, options.get("timeout"), create)
+
+    @contextlib.asynccontextmanager
+    async def stoppable(self) -> AsyncIterator[Self]:
+        """Opens a block that no `except` or `return_exceptions` keeps going after a cancellation.
+
+        Each use of its context then raises a `stet.CancelledError`, and so does the block. The
+        outer context can clean up.
+        """
+        self._scheduler.require_usable("context.stoppable")
+        scheduler = Scheduler(self._scheduler.context, self._scheduler.rounds, is_stoppable=True)
+        inner: Any = _Extension(scheduler)
+        try:
+            yield inner
+        except Exception:
+            scheduler.require_going()
+            raise
+        scheduler.require_going()
 
     @overload
     def stream(self, name: str) -> Stream[str]: ...
@@ -128,7 +161,7 @@ class Features:
             show: Delivers the request with the context: by state, a send or `stream.append`. It
                 runs again in each replay, and cannot be async.
         """
-        operation = _links.approval(self._scheduler, title, choices, timeout, send, show)
+        operation = _links.approval(self._scheduler.context, title, choices, timeout, send, show)
         choice: Choice | None = await self._scheduler.run(operation)
         return choice
 
@@ -254,7 +287,7 @@ class WorkflowSharedContext(ObjectSharedContext, restate.WorkflowSharedContext):
 
 
 class _Extension(Features):
-    """Forwards all that is no feature of Stet to the SDK's context, while no operation runs."""
+    """Forwards all that is no feature of Stet to the SDK's context."""
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler = scheduler
@@ -266,11 +299,8 @@ class _Extension(Features):
         return functools.partial(self._forward, name)
 
     def _forward(self, method: str, /, *args: object, **options: object) -> object:
-        self._scheduler.require_idle(f"context.{method}")
-        result = getattr(self._scheduler.context, method)(*args, **options)
-        if isinstance(result, RestateDurableFuture):
-            self._scheduler.require_alone(f"context.{method}")
-        return result
+        self._scheduler.require_usable(f"context.{method}")
+        return getattr(self._scheduler.context, method)(*args, **options)
 
     def get(self, name: State[Any] | str, *args: object, **options: object) -> object:
         if isinstance(name, State):
@@ -287,14 +317,23 @@ class _Extension(Features):
         self._forward("clear", name.name if isinstance(name, State) else name, entry_name)
 
 
-#: Each attempt has one scheduler, under the id of its context, which the scheduler keeps alive.
-_schedulers: weakref.WeakValueDictionary[int, Scheduler] = weakref.WeakValueDictionary()
+#: A context of the SDK keeps its extension under this name, since each attempt has one loop.
+_EXTENSION = "_stet_extension"
 
 
-def scheduler_of(context: restate.Context) -> Scheduler:
-    if isinstance(context, Features):
-        return context._scheduler
-    return _schedulers.setdefault(id(context), Scheduler(context))
+async def host(context: restate.Context, handler: Callable[[Any], Awaitable[T]]) -> T:
+    """Runs a handler of the library with its context."""
+    if isinstance(context, Features) or hasattr(context, _EXTENSION):
+        # Another handler calls this one as a function, or a context manager has used `extend`.
+        return await handler(extend(context))
+    rounds = Rounds(context, is_hosted=True)
+    return await rounds.host(lambda: handler(_attach(context, rounds)))
+
+
+def _attach(context: restate.Context, rounds: Rounds) -> _Extension:
+    extension = _Extension(Scheduler(context, rounds))
+    setattr(context, _EXTENSION, extension)
+    return extension
 
 
 @overload
@@ -308,5 +347,11 @@ def extend(context: restate.ObjectSharedContext) -> ObjectSharedContext: ...
 @overload
 def extend(context: restate.Context) -> Context: ...
 def extend(context: restate.Context) -> object:
-    """Adds the features of Stet to a plain context of the SDK, which stays unchanged."""
-    return _Extension(scheduler_of(context))
+    """Adds the features of Stet to a plain context of the SDK, and lets both wait side by side."""
+    if isinstance(context, Features):
+        return context
+    if not hasattr(context, _EXTENSION):
+        rounds = Rounds(context, is_hosted=False)
+        _tasks.family.set(rounds.loop.family)
+        _attach(context, rounds)
+    return getattr(context, _EXTENSION)

@@ -20,8 +20,7 @@ from ._context import (
     ObjectSharedContext,
     WorkflowContext,
     WorkflowSharedContext,
-    extend,
-    scheduler_of,
+    host,
 )
 from ._limit import Unit
 from ._metadata import (
@@ -34,7 +33,9 @@ from ._metadata import (
     tool_metadata,
 )
 from ._readable import require_readable
+from ._rounds import ORDER, ORDER_METADATA
 from ._schema import json_schema
+from ._sdk_internals import require_known_sdk
 from ._serde import PayloadSerde
 from ._state import Field
 
@@ -97,6 +98,7 @@ class _Definition:
     def __init__(
         self, kind: Any, name: str, settings: Mapping[str, Any], options: Mapping[str, Any]
     ) -> None:
+        require_known_sdk()
         self.name = name
         self._on_expiry = settings.get("on_expiry")
         own, others = _split(options)
@@ -125,6 +127,7 @@ class _Definition:
             of_calls = call_metadata(own, input_type, output_type, owner)
             of_tool = tool_metadata(others.pop("tool", None), owner)
             others["metadata"] = {**others.get("metadata", {}), **of_calls, **of_tool}
+            others["metadata"][ORDER_METADATA] = ORDER
             described = None
             if "input_serde" not in others:
                 require_readable(input_type, f"{owner} has no input_serde, and its input")
@@ -155,14 +158,7 @@ def _with_features(function: Callable[..., _Result]) -> Callable[..., _Result]:
     async def handler(context: restate.Context, *given: object) -> object:
         if given and isinstance(given[0], _WrongInput):
             raise TerminalError(given[0].problem, 400)
-        scheduler = scheduler_of(context)
-        try:
-            result = await function(extend(context), *given)
-        except (Exception, BaseExceptionGroup):
-            scheduler.require_running()
-            raise
-        scheduler.require_running()
-        return result
+        return await host(context, lambda extended: function(extended, *given))
 
     return handler
 

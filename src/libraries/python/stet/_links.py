@@ -14,9 +14,9 @@ from restate.serde import BytesSerde
 from . import _hints
 from ._durations import print_duration
 from ._json import present, read, to_json
+from ._operation import Operation, call
 from ._readable import require_readable
 from ._retries import run_step
-from ._scheduler import Operation, Scheduler, call
 from ._steps import call_function
 
 Choice = TypeVar("Choice")
@@ -45,7 +45,7 @@ class _Links:
 
 
 def approval(
-    scheduler: Scheduler,
+    context: restate.Context,
     title: str,
     given: object,
     timeout: timedelta,
@@ -63,12 +63,12 @@ def approval(
         raise TypeError("An approval needs send or show, and show cannot be async")
     labels = to_json(choices)
     buttons = [{"title": title, "value": label, "button": label} for label in labels]
-    links = yield from _create_links(scheduler.context, timeout, buttons)
+    links = yield from _create_links(context, timeout, buttons)
     request = ApprovalRequest(title, dict(zip(choices, links.urls, strict=True)), links.expires_at)
     if show is not None:
-        scheduler.call_handler(lambda: show(request))
+        show(request)
     if send is not None:
-        yield from _deliver(scheduler.context, "send the approval", send, request)
+        yield from _deliver(context, "send the approval", send, request)
     answer = yield from links.wait()
     if answer is None:
         return None

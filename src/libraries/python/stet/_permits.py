@@ -25,7 +25,7 @@ from ._limit import (
     require_settings,
 )
 from ._metadata import Priority
-from ._scheduler import Operation, call
+from ._operation import AbandonedError, Operation, wait_for_json
 
 T = TypeVar("T")
 
@@ -106,8 +106,14 @@ class Permit:
             max_wait=print_duration(options.get("max_wait"), "max_wait"),
             free_on_backoff=True,
         )
+        request = context.generic_call(LIMITS, "acquire", encode(parameter))
         try:
-            self._held = yield from call(context, LIMITS, "acquire", parameter)
+            self._held = yield from wait_for_json(request)
+        except AbandonedError:
+            # Only a cancellation withdraws a request, so the step gives its late permit back.
+            self._held = yield from wait_for_json(request)
+            self.refund()
+            raise
         except TerminalError as error:
             if error.status_code == 429:
                 raise LimitError(error, context.request().scope) from None

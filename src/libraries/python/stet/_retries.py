@@ -17,10 +17,10 @@ from restate.exceptions import RetryableError
 
 from ._abort import Abort
 from ._json import encode
+from ._operation import Operation, wait
 from ._permits import Permit
 from ._provider_errors import ProviderBusyError
 from ._running_steps import run_as_step
-from ._scheduler import Operation, wait
 from ._serde import TypedSerde
 
 Perform = Callable[[], Awaitable[object]]

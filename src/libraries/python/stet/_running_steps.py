@@ -12,7 +12,7 @@ import restate
 from ._abort import Abort
 from ._http import Connection
 from ._ingress_url import find_ingress_url
-from ._scheduler import CancelledError
+from ._operation import cancellation
 
 T = TypeVar("T")
 
@@ -50,7 +50,7 @@ class _RunningSteps:
         for abort in self.aborts:
             if state == "cancelled":
                 # A replay never reads this failure: the cancellation precedes it in the journal.
-                abort.abort(CancelledError("cancelled", 409))
+                abort.abort(cancellation())
             elif state == "ended":
                 abort.abort(RuntimeError("The attempt has ended"))
 

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import inspect
 from collections.abc import Callable
+from datetime import timedelta
 from typing import Any, Generic, TypeVar
 
 import restate
@@ -11,11 +12,11 @@ from restate import TerminalError
 
 from ._json import present, read, to_json
 from ._limit import Unit
+from ._operation import Operation
 from ._permits import Permit, PermitOptions
 from ._provider_errors import backing_off
 from ._readable import require_readable
 from ._retries import RetryOptions, RunStep, run_with_retries
-from ._scheduler import Operation
 from ._serde import checked_json
 
 T = TypeVar("T")
@@ -23,6 +24,10 @@ T = TypeVar("T")
 
 class StepOptions(PermitOptions[T, Unit], RetryOptions, Generic[T, Unit], total=False):
     """The options of a permit, and those for retries."""
+
+    timeout: timedelta
+    """The step raises a `StepTimeoutError` if it has not ended after this time, with its waits and
+    retries. Its function is then cancelled, and its permit returns."""
 
 
 def limited_step(

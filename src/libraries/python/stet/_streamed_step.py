@@ -10,9 +10,9 @@ from restate import TerminalError
 
 from ._draft_writer import DraftWriter, FinalRefusalError
 from ._ingress_url import find_ingress_url
+from ._operation import AbandonedError, CancelledError, Operation, call
 from ._retries import RunStep, run_step
 from ._running_steps import state_listener
-from ._scheduler import CancelledError, Operation, call
 from ._steps import Action
 
 STREAMS = "stet.streams"
@@ -40,7 +40,7 @@ def streamed_step(
 
     try:
         begin = (yield from ask("open", **draft_options))["begin"]
-    except CancelledError:
+    except (CancelledError, AbandonedError):
         # The stream has still opened this step's writer. If it refuses instead, the step must not
         # abandon anything: an open writer would belong to another step.
         yield from ask("abandon")
@@ -53,7 +53,7 @@ def streamed_step(
             try:
                 yield from ask("read", offset=_NO_OFFSET)
             except TerminalError as error:
-                if isinstance(error, CancelledError):
+                if isinstance(error, CancelledError | AbandonedError):
                     raise
             written = yield from write()
         if "refusal" in written:

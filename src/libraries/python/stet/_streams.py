@@ -1,7 +1,7 @@
 """A handler's access to a stream."""
 
 import functools
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any, Generic, Literal, TypeVar, TypeVarTuple, Unpack
@@ -13,8 +13,9 @@ from ._draft_writer import Draft
 from ._durations import print_duration
 from ._json import present
 from ._limit import Unit
+from ._operation import Operation, call
 from ._readable import require_readable
-from ._scheduler import Operation, Scheduler, call
+from ._scheduler import Scheduler
 from ._serde import checked_json
 from ._steps import Action, StepOptions, limited_step, recordable
 from ._streamed_step import STREAMS, streamed_step
@@ -55,7 +56,7 @@ class Stream(Generic[Message]):
         self._scheduler = scheduler
         self._message_type = message_type
 
-    async def run(
+    def run(
         self,
         name: str,
         action: Callable[[Draft[Message], *Args], Awaitable[T]],
@@ -64,7 +65,7 @@ class Stream(Generic[Message]):
         keep: bool = False,
         reset: Mapping[str, object] | None = None,
         **options: Unpack[StepOptions[T, Unit]],
-    ) -> T:
+    ) -> Coroutine[Any, Any, T]:
         """Runs `action(draft, *args)` as a step whose messages readers get at once.
 
         If the step runs again, Stet retracts the messages of the earlier run. A stream has one such
@@ -75,16 +76,19 @@ class Stream(Generic[Message]):
             reset: More members for the messages that retract a failed run's output.
         """
         context = self._scheduler.context
-        step = functools.partial(
-            streamed_step,
-            context,
-            self.name,
-            Action(name, action, args),
-            lambda message: recordable(self._message_type, message, self._owner),
-            present(reset=reset, keep=keep or None),
-        )
-        result: T = await self._scheduler.run(limited_step(context, options, step))
-        return result
+
+        def create() -> Operation[T]:
+            step = functools.partial(
+                streamed_step,
+                context,
+                self.name,
+                Action(name, action, args),
+                lambda message: recordable(self._message_type, message, self._owner),
+                present(reset=reset, keep=keep or None),
+            )
+            return limited_step(context, options, step)
+
+        return self._scheduler.step(name, options.get("timeout"), create)
 
     def append(self, message: Message, /, *more: Message) -> Awaitable[StreamEnd]:
         """Appends messages exactly once. Each call is a journal entry, so use `run` for tokens."""

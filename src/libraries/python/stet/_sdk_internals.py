@@ -1,0 +1,282 @@
+"""Everything that the library uses of the SDK's private parts. No other file may use one.
+
+The SDK waits for each future in a loop of its own, and two of those fail side by side. So `Sdk`
+replaces that method on one context, and shows the writes of its journal to a listener.
+"""
+
+import asyncio
+import contextlib
+import contextvars
+import functools
+import importlib
+import logging
+import traceback
+from collections.abc import Awaitable, Callable, Iterable
+from types import SimpleNamespace
+from typing import Any, Literal, Protocol
+
+import restate
+from restate import RestateDurableFuture, TerminalError
+
+#: The package declares the same as its dependency.
+SDK_VERSION = "1.5.5"
+
+_CONTEXT_METHODS = ("create_poll_or_cancel_coroutine", "take_and_send_output", "leave")
+_CORE_METHODS = (
+    "do_progress is_completed is_replaying take_notification notify_input notify_input_closed "
+    "notify_error sys_run sys_end sys_write_output_failure propose_run_completion_transient "
+    "propose_run_completion_transient_with_delay_override"
+)
+_CORE_CLASSES = (
+    "SingleUnresolvedFuture FirstCompletedUnresolvedFuture AllCompletedUnresolvedFuture Failure "
+    "Suspended DoProgressAnyCompleted DoProgressCancelSignalReceived DoProgressExecuteRun "
+    "DoProgressWaitExternalProgress"
+)
+_MODULE_MEMBERS = {
+    "server_context": [
+        *(f"ServerInvocationContext.{name}" for name in _CONTEXT_METHODS),
+        "ServerDurableFuture.is_completed",
+        "DisconnectedException",
+        "update_restate_context_is_replaying",
+    ],
+    "vm": [*_CORE_CLASSES.split(), *(f"VMWrapper.{name}" for name in _CORE_METHODS.split())],
+    "exceptions": ["SdkInternalException", "SuspendedException"],
+}
+_CONTEXT_MEMBERS = (
+    *_CONTEXT_METHODS,
+    *("vm.do_progress", "run_coros_to_execute.pop", "tasks.add", "receive._queue.put_nowait"),
+    *("journal_codec", "invocation.random_seed"),
+)
+_WAKE = {"type": "restate.run_completed", "data": None}
+_logger = logging.getLogger("stet")
+
+
+class Awaited(Protocol):
+    #: These results are still missing.
+    handles: list[int]
+    #: False if the first of them is enough.
+    needs_all: bool
+
+
+class Listener(Protocol):
+    """What the SDK does with a context, as far as the loop has to know."""
+
+    @property
+    def has_let_go(self) -> bool:
+        """True if the present code runs after the handler, and uses the SDK as it is."""
+
+    async def on_await(self, handles: list[int], needs_all: bool) -> None: ...
+
+    def on_write(self, run_name: str | None) -> None:
+        """Raises if the handler may not write."""
+
+    def on_end(self) -> bool:
+        """Returns false if the SDK may not write the handler's outcome."""
+
+    def on_take(self) -> None: ...
+
+    def on_run(self, handle: int) -> None:
+        """The handler has announced a run whose result the journal lacks."""
+
+    def on_retry(self, report: Callable[[], object]) -> None:
+        """A run has a failure that may end the attempt. `report` gives it to the core."""
+
+    async def on_decode(self, decode: Callable[[], Awaitable[bytes]]) -> bytes:
+        """A journal codec has to decode a result, which may take any time."""
+
+    async def on_leave(self) -> None:
+        """The SDK ends its response when this returns."""
+
+
+@functools.cache
+def require_known_sdk() -> SimpleNamespace:
+    """Checks what can be checked before the first call, so that a process fails when it starts."""
+    modules = SimpleNamespace()
+    for name, paths in _MODULE_MEMBERS.items():
+        with contextlib.suppress(ImportError):
+            setattr(modules, name, importlib.import_module(f"restate.{name}"))
+        _require_members(modules, [f"{name}.{path}" for path in paths])
+    return modules
+
+
+class Sdk:
+    """Takes a context over. Raises a `TypeError` unless it is that of a supported SDK."""
+
+    def __init__(self, given: restate.Context, listener: Listener) -> None:
+        self._modules = require_known_sdk()
+        _require_members(given, _CONTEXT_MEMBERS)
+        context: Any = given
+        self._context, self._core = context, context.vm
+        self._event_loop = asyncio.get_running_loop()
+        #: A number that differs between calls, and that each replay repeats.
+        self.seed: int = context.invocation.random_seed
+        poll, leave = context.create_poll_or_cancel_coroutine, context.leave
+
+        async def wait(future: Any) -> None:
+            if listener.has_let_go:
+                await poll(future)
+                return
+            handles = [each.handle for each in getattr(future, "children", [future])]
+            needs_all = isinstance(future, self._modules.vm.AllCompletedUnresolvedFuture)
+            await listener.on_await(handles, needs_all)
+
+        async def leave_later() -> None:
+            await listener.on_leave()
+            await leave()
+
+        context.create_poll_or_cancel_coroutine, context.leave = wait, leave_later
+        context.vm = _WatchedCore(self._core, listener)
+        if (codec := context.journal_codec) is not None:
+            context.journal_codec = SimpleNamespace(
+                encode=codec.encode,
+                decode=lambda data: listener.on_decode(lambda: codec.decode(data)),
+            )
+
+    def progress(
+        self, waits: Iterable[Awaited], runs: dict[int, None]
+    ) -> Literal["completed", "cancelled", "waiting"]:
+        """Reads the journal up to the first result that is awaited. It lists the runs to start.
+
+        It raises what ends the attempt, such as the SDK's exception for a suspension.
+        """
+        vm = self._modules.vm
+        parts = []
+        for wait in waits:
+            leaves = [vm.SingleUnresolvedFuture(handle) for handle in wait.handles]
+            parts += [vm.AllCompletedUnresolvedFuture(leaves)] if wait.needs_all else leaves
+        future = parts[0] if len(parts) == 1 else vm.FirstCompletedUnresolvedFuture(parts)
+        while isinstance(answer := self._core.do_progress(future), vm.DoProgressExecuteRun):
+            runs[answer.handle] = None
+        if isinstance(answer, vm.DoProgressAnyCompleted):
+            return "completed"
+        if isinstance(answer, vm.DoProgressCancelSignalReceived):
+            return "cancelled"
+        if isinstance(answer, vm.DoProgressWaitExternalProgress):
+            return "waiting"
+        if isinstance(answer, vm.Suspended):
+            raise self._modules.exceptions.SuspendedException
+        if not isinstance(answer, Exception):
+            raise _unknown_sdk(f"its core answers {answer!r}")
+        _logger.error("The attempt has failed: %s", answer)
+        raise self.attempt_end() from answer
+
+    def is_completed(self, handle: int) -> bool:
+        return bool(self._core.is_completed(handle))
+
+    def is_replaying(self) -> bool:
+        return bool(self._core.is_replaying())
+
+    def note_replay(self) -> None:
+        """The SDK notes in a context variable whether it replays, and its logger reads that."""
+        self._modules.server_context.update_restate_context_is_replaying(self._core)
+
+    def take_action(self, handle: int) -> Callable[[], Awaitable[None]]:
+        """Returns the function that performs a run, and proposes its outcome."""
+        action: Callable[[], Awaitable[None]] = self._context.run_coros_to_execute.pop(handle)
+        return action
+
+    def spawn(self, work: Awaitable[None], scope: contextvars.Context) -> None:
+        """Starts a task that the SDK cancels when the attempt has ended."""
+        self._context.tasks.add(scope.run(asyncio.ensure_future, work))
+
+    async def flush(self) -> None:
+        await self._context.take_and_send_output()
+
+    async def next_event(self) -> None:
+        """Returns when input has arrived, or `wake` was called."""
+        event = await self._context.receive()
+        if event.get("type") == "http.disconnect":
+            raise self._modules.server_context.DisconnectedException
+        if event.get("body"):
+            self._core.notify_input(event["body"])
+        if event.get("type") != _WAKE["type"] and not event.get("more_body"):
+            self._core.notify_input_closed()
+
+    def wake(self) -> None:
+        """Any thread may call this."""
+        self._event_loop.call_soon_threadsafe(self._context.receive._queue.put_nowait, _WAKE)
+
+    def report(self, error: Exception) -> None:
+        """Fails the attempt, or the call if the error is terminal."""
+        if isinstance(error, TerminalError):
+            failure = self._modules.vm.Failure(error.status_code, error.message)
+            self._core.sys_write_output_failure(failure)
+            self._core.sys_end()
+        else:
+            self._core.notify_error(repr(error), "".join(traceback.format_exception(error)))
+
+    def attempt_end(self) -> BaseException:
+        """Returns the exception that leaves a handler whose outcome the core has already."""
+        end: BaseException = self._modules.exceptions.SdkInternalException()
+        return end
+
+
+def handle_of(future: RestateDurableFuture[Any]) -> int:
+    return int(future.handle)  # type: ignore[attr-defined]
+
+
+def has_result(future: RestateDurableFuture[Any]) -> bool:
+    return bool(future.is_completed())  # type: ignore[attr-defined]
+
+
+class _WatchedCore:
+    """Stands in for the core of one context."""
+
+    def __init__(self, core: Any, listener: Listener) -> None:
+        self._core = core
+        self._listener = listener
+
+    def __getattr__(self, name: str) -> object:
+        member = getattr(self._core, name)
+        if name in ("sys_end", "notify_error") or name.startswith("sys_write_output"):
+            member = functools.partial(self._end, member)
+        elif name.startswith("sys_") or name == "attach_invocation":
+            member = functools.partial(self._write, member)
+        elif name.startswith("propose_run_completion_transient"):
+            member = functools.partial(self._retry, member)
+        elif not callable(member):
+            return member
+        setattr(self, name, member)
+        return member
+
+    def sys_run(self, name: str) -> object:
+        self._listener.on_write(name)
+        run = self._core.sys_run(name)
+        if not run.replayed:
+            self._listener.on_run(run.handle)
+        return run
+
+    def take_notification(self, handle: int) -> object:
+        self._listener.on_take()
+        return self._core.take_notification(handle)
+
+    def _write(self, method: Callable[..., object], /, *args: Any, **options: Any) -> object:
+        self._listener.on_write(None)
+        return method(*args, **options)
+
+    def _end(self, method: Callable[..., object], /, *args: Any, **options: Any) -> None:
+        if self._listener.on_end():
+            method(*args, **options)
+
+    def _retry(self, method: Callable[..., object], /, *args: Any, **options: Any) -> None:
+        # The core makes the failure of an only attempt terminal. It has two places for the bound.
+        bound = options.get("max_retry_attempts_override")
+        if getattr(options.get("config"), "max_attempts", bound) == 1 or self._listener.has_let_go:
+            method(*args, **options)
+        else:
+            self._listener.on_retry(functools.partial(method, *args, **options))
+
+
+def _require_members(owner: object, paths: Iterable[str]) -> None:
+    for path in paths:
+        try:
+            functools.reduce(getattr, path.split("."), owner)
+        except AttributeError:
+            raise _unknown_sdk(f"it has no {path}") from None
+
+
+def _unknown_sdk(problem: str) -> TypeError:
+    return TypeError(
+        f"stet-library does not know this version of restate-sdk: {problem}. "
+        f"Install version {SDK_VERSION}, or update stet-library"
+    )

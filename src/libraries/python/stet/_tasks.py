@@ -1,0 +1,147 @@
+"""Gives a handler's asyncio tasks an order that each replay repeats.
+
+asyncio keeps tasks and coroutines in sets, whose order follows their addresses in memory. That
+order decides which coroutine `asyncio.as_completed` starts first, which task a `TaskGroup` cancels
+first, and how a loop over the result of `asyncio.wait` runs. So a task factory gives a handler's
+tasks hashes that depend only on who made them, and starts those coroutines in the given order.
+"""
+
+import asyncio
+import contextvars
+import functools
+import inspect
+import itertools
+import weakref
+from collections.abc import Awaitable, Coroutine, Iterable, Iterator, Sequence
+from dataclasses import dataclass, field
+from types import FrameType
+from typing import Any, Literal, TypeVar
+
+T = TypeVar("T")
+
+#: `asyncio.as_completed` is a generator up to Python 3.12, and then makes an object.
+_AS_COMPLETED = ("as_completed", "_AsCompletedIterator.__init__")
+#: At most this many frames lie between it and the task factory, with room for other factories.
+_FRAMES_MAX = 8
+
+
+@dataclass
+class _Batch:
+    """One call of `asyncio.as_completed`."""
+
+    frame: FrameType
+    #: What it still has to start. This is None for a generator or a set, whose order is lost.
+    pending: Iterator[Awaitable[Any]] | None
+    count: int = 0
+
+
+@dataclass
+class Family:
+    """The tasks of one attempt, or the children of one task."""
+
+    seed: int
+    numbers: Iterator[int] = field(default_factory=itertools.count)
+    batch: _Batch | None = None
+
+
+#: The attempt whose handler has started the present code. Actions and the loop have none.
+family: contextvars.ContextVar[Family | None] = contextvars.ContextVar("stet tasks", default=None)
+_unordered: contextvars.ContextVar[_Batch | None] = contextvars.ContextVar("stet", default=None)
+_event_loops: weakref.WeakSet[asyncio.AbstractEventLoop] = weakref.WeakSet()
+
+
+class _OrderedTask(asyncio.Task[Any]):
+    def __init__(self, coroutine: Any, parent: Family, **options: Any) -> None:
+        self.children = Family(hash((parent.seed, next(parent.numbers))))
+        super().__init__(coroutine, **options)
+
+    def __hash__(self) -> int:
+        return self.children.seed
+
+
+def install_factory() -> None:
+    """Tasks outside handlers stay as they are, and an application's own factory stays in use."""
+    event_loop = asyncio.get_running_loop()
+    if event_loop not in _event_loops:
+        _event_loops.add(event_loop)
+        event_loop.set_task_factory(functools.partial(_create_task, event_loop.get_task_factory()))
+
+
+def has_random_order() -> bool:
+    """Tells whether the present code has started in an order that a replay does not repeat."""
+    batch = _unordered.get()
+    return batch is not None and batch.count > 1
+
+
+def _create_task(other: Any, loop: Any, coroutine: Any, **options: Any) -> Any:
+    attempt = family.get()
+    create = functools.partial(other, loop) if other else functools.partial(asyncio.Task, loop=loop)
+    if attempt is None:
+        return create(coroutine, **options)
+    if other is None:
+        parent = getattr(asyncio.current_task(loop), "children", attempt)
+        create = functools.partial(_OrderedTask, parent=parent, loop=loop)
+    batch = _current_batch(attempt)
+    if batch is None:
+        return create(coroutine, **options)
+    batch.count += 1
+    if batch.pending is None:
+        scope = contextvars.copy_context()
+        scope.run(_unordered.set, batch)
+        return scope.run(create, coroutine, **options)
+    # `as_completed` does not care which of its tasks runs which coroutine.
+    if coroutine not in _given_to(batch.frame):
+        coroutine.close()
+    return create(_as_coroutine(next(batch.pending)), **options)
+
+
+def _current_batch(attempt: Family) -> _Batch | None:
+    frame = inspect.currentframe()
+    for _ in range(_FRAMES_MAX):
+        if frame is None or (frame := frame.f_back) is None:
+            break
+        if frame.f_code.co_qualname in _AS_COMPLETED and frame.f_globals is vars(asyncio.tasks):
+            if attempt.batch is None or attempt.batch.frame is not frame:
+                given = _given_to(frame)
+                bare = (each for each in dict.fromkeys(given) if not asyncio.isfuture(each))
+                attempt.batch = _Batch(frame, bare if given else None)
+            return attempt.batch
+    return None
+
+
+def _given_to(frame: FrameType) -> Any:
+    """Returns the argument of `as_completed` if that still has its order."""
+    given = frame.f_locals.get("fs", frame.f_locals.get("aws"))
+    return given if isinstance(given, Sequence | dict | type({}.values())) else ()
+
+
+def _as_coroutine(awaitable: Awaitable[T]) -> Coroutine[Any, Any, T]:
+    async def wrap() -> T:
+        return await awaitable
+
+    return awaitable if inspect.iscoroutine(awaitable) else wrap()
+
+
+def as_completed(awaitables: Iterable[Awaitable[T]]) -> Iterator[Awaitable[T]]:
+    """Like `asyncio.as_completed`, but it starts the awaitables in the order of any iterable."""
+    tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(awaitables)]
+    done: asyncio.Queue[asyncio.Future[T]] = asyncio.Queue()
+    for task in tasks:
+        task.add_done_callback(done.put_nowait)
+
+    async def next_result() -> T:
+        return (await done.get()).result()
+
+    return (next_result() for _ in tasks)
+
+
+async def wait(
+    awaitables: Iterable[Awaitable[T]],
+    *,
+    return_when: Literal["ALL_COMPLETED", "FIRST_COMPLETED", "FIRST_EXCEPTION"] = "ALL_COMPLETED",
+) -> tuple[list[asyncio.Future[T]], list[asyncio.Future[T]]]:
+    """Like `asyncio.wait`, but it takes any awaitables, and returns lists in the given order."""
+    tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(awaitables)]
+    if tasks:
+        await asyncio.wait(tasks, return_when=return_when)
+    return [it for it in tasks if it.done()], [it for it in tasks if not it.done()]
