@@ -50,8 +50,10 @@ export async function serveWays(node: NodeProcess) {
   };
   const handlerOf = (name: Sent["handler"]) =>
     restate.handlers.handler(
-      { metadata: METADATA[name], input: toolInput },
+      { metadata: { ...METADATA[name], "library.order": "2" }, input: toolInput },
       async (context: restate.Context, input: Input) => {
+        if (context.request().headers.get("stet-library-order") !== "2")
+          throw new restate.TerminalError("This way in has lost the order of the journal");
         const user = `${input.user_id ?? input.userId}`;
         await context.run(async () => {
           runs.set(user, [...(runs.get(user) ?? []), Number(input.amount)]);
