@@ -112,6 +112,9 @@ async function stop(): Promise<void> {
 async function approveAndWait(): Promise<void> {
   await tab.click("New conversation");
   await tab.shows("How can I help?");
+  const orders = await tab.ask("Where are the orders 7 and 404?");
+  await tab.answerOf(orders, "Order 7 is on its way. There is no order 404.");
+  passed("the model answers with the results of its tools");
   await tab.ask("Refund order 7");
   await tab.shows("Refund order 7?");
   const busy = await tab.ask("Are you busy?");

@@ -2,11 +2,14 @@
 // Its key names its user, as in `users/ada/7`, so only that user's token reaches it.
 import { CancelledError, type InvocationId, TerminalError } from "@restatedev/restate-sdk";
 import * as stet from "stet-library";
-import { askModel, estimateTokens, type Message } from "./model.ts";
+import { askModel, estimateTokens, type Message, type ToolCall } from "./model.ts";
+import { shop } from "./shop.ts";
 
 const QUESTION_CHARACTERS_MAX = 2_000;
 /** The model sees only the latest messages, so a long conversation does not cost ever more. */
 const HISTORY_MESSAGES_MAX = 20;
+/** A model that keeps calling tools gets this many requests in a turn. */
+const REQUESTS_MAX = 5;
 const PRIVATE = { options: { ingressPrivate: true } };
 
 /** Tenants take fair turns at the model, and each has a budget. A 429 holds all of them back. */
@@ -80,25 +83,8 @@ export const chat = stet.object({
       const history = await remember(context, { role: "user", content: text });
       await events.append({ type: "start", id });
       try {
-        const { refunds } = await events.run(
-          "ask the model",
-          ({ append, signal }) =>
-            askModel(history, (text) => append({ type: "text", text }), signal),
-          {
-            limit: model,
-            cost: { tokens: estimateTokens(history) },
-            used: ({ tokens }) => ({ tokens }),
-            keep: true,
-            maxRetryAttempts: 3,
-          },
-        );
-        for (const order of refunds) {
-          self.refund(order);
-          await remember(context, {
-            role: "system",
-            content: `Order ${order} waits for approval.`,
-          });
-        }
+        // After a stop, the block can do nothing more, even if `allSettled` has caught the error.
+        await context.stoppable((context) => converse(context, history));
         await endTurn(context, { outcome: "answered" });
       } catch (error) {
         if (!(error instanceof TerminalError) || error instanceof CancelledError) throw error;
@@ -123,9 +109,7 @@ export const chat = stet.object({
       });
       if (choice === "Approve") {
         // A step may run twice, so give your payment provider `id` as its idempotency key.
-        await context.step("refund", () =>
-          console.log(`Refunding order ${order} of ${context.tenant}`),
-        );
+        await context.step("refund", () => shop.refund(context.tenant, order));
       }
       const outcomes = { Approve: "was refunded", Decline: "was declined" };
       const text = `Order ${order} ${choice ? outcomes[choice] : "was not approved in time"}.`;
@@ -145,6 +129,45 @@ export const chat = stet.object({
 interface Question {
   id: string;
   text: string;
+}
+
+/** Asks the model, and runs its tools in parallel, until it has answered without any. */
+async function converse(context: stet.ObjectContext<State>, history: Message[]): Promise<void> {
+  const messages = [...history];
+  for (let request = 0; request < REQUESTS_MAX; request++) {
+    const { message, calls } = await eventsOf(context).run(
+      "ask the model",
+      ({ append, signal }) => askModel(messages, (text) => append({ type: "text", text }), signal),
+      {
+        limit: model,
+        cost: { tokens: estimateTokens(messages) },
+        used: ({ tokens }) => ({ tokens }),
+        keep: true,
+        maxRetryAttempts: 3,
+      },
+    );
+    if (calls.length === 0) return;
+    const results = await Promise.allSettled(calls.map((call) => runTool(context, call)));
+    messages.push(message);
+    for (const [index, result] of results.entries()) {
+      const content = result.status === "fulfilled" ? result.value : result.reason.message;
+      messages.push({ role: "tool", tool_call_id: calls[index].id, content });
+    }
+  }
+  throw new TerminalError(`The model still calls tools after ${REQUESTS_MAX} requests.`);
+}
+
+/** Returns a text for the model. The model reads the message of an error too. */
+async function runTool(context: stet.ObjectContext<State>, call: ToolCall): Promise<string> {
+  const { order } = JSON.parse(call.input);
+  if (!Number.isInteger(order)) throw new TerminalError("The order must be a whole number.");
+  if (call.name === "find_order") {
+    const find = ({ signal }: stet.StepRun) => shop.find(context.tenant, order, signal);
+    return await context.step(`find order ${order}`, find, { maxRetryAttempts: 3 });
+  }
+  if (call.name !== "refund") throw new TerminalError(`There is no tool ${call.name}.`);
+  context.objectSendClient(chat, context.key).refund(order);
+  return `A manager has to approve the refund of order ${order}.`;
 }
 
 /** A STAND-IN: replace it with a mail to the tenant's manager. */

@@ -1,6 +1,10 @@
 // Stands in for the API of OpenAI. The README lists the questions that it knows.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Message } from "./model.ts";
+
+interface Message {
+  role: string;
+  content: string | null;
+}
 
 const WORD_MS = 150;
 const STORY =
@@ -13,14 +17,15 @@ let wasBusy = false;
 
 export async function mockFetch(_: unknown, request?: RequestInit): Promise<Response> {
   const { messages }: { messages: Message[] } = JSON.parse(String(request?.body));
-  const question = messages.at(-1)?.content.toLowerCase() ?? "";
+  const question = messages.findLast(({ role }) => role === "user")?.content?.toLowerCase() ?? "";
   if (question.includes("fail")) return refuse(500, "The model is broken");
   if (question.includes("busy")) {
     wasBusy = !wasBusy;
     if (wasBusy) return refuse(429, "Rate limit reached", { "retry-after": "3" });
   }
-  const order = /refund\D*(\d{1,9})/.exec(question)?.[1];
-  const text = order ? "A manager has to approve this refund." : answer(question, messages);
+  const results = messages.filter(({ role }) => role === "tool").map(({ content }) => content);
+  const tool_calls = results.length === 0 ? chooseTools(question) : [];
+  const text = tool_calls.length > 0 ? "" : results.join(" ") || answer(question, messages);
   const tokens = question.includes("novel") ? 100_000 : JSON.stringify([messages, text]).length / 4;
 
   async function* events() {
@@ -28,9 +33,7 @@ export async function mockFetch(_: unknown, request?: RequestInit): Promise<Resp
       yield chunk({ choices: [{ index: 0, delta: { role: "assistant", content } }] });
       await sleep(WORD_MS, undefined, { signal: request?.signal ?? undefined });
     }
-    const refund = { name: "refund", arguments: JSON.stringify({ order: Number(order) }) };
-    const tool_calls = order ? [{ index: 0, id: "call", type: "function", function: refund }] : [];
-    const finish_reason = order ? "tool_calls" : "stop";
+    const finish_reason = tool_calls.length > 0 ? "tool_calls" : "stop";
     yield chunk({ choices: [{ index: 0, delta: { tool_calls }, finish_reason }] });
     yield chunk({ choices: [], usage: { total_tokens: Math.ceil(tokens) } });
   }
@@ -43,6 +46,16 @@ export async function mockFetch(_: unknown, request?: RequestInit): Promise<Resp
   return new Response(body, { headers: { "content-type": "text/event-stream" } });
 }
 
+/** Calls a tool for each number in a question about refunds or orders. */
+function chooseTools(question: string) {
+  const name = question.includes("refund") ? "refund" : "find_order";
+  const orders = /refund|order/.test(question) ? (question.match(/\d{1,9}/g) ?? []) : [];
+  return orders.map((order, index) => {
+    const call = { name, arguments: JSON.stringify({ order: Number(order) }) };
+    return { index, id: `call${index}`, type: "function", function: call };
+  });
+}
+
 function answer(question: string, messages: Message[]): string {
   if (question.includes("story")) return STORY;
   if (question.includes("busy")) return "I was, but Stet waited for as long as I asked.";
@@ -51,7 +64,7 @@ function answer(question: string, messages: Message[]): string {
     const last = messages.slice(1).findLast(({ role }) => role !== "user");
     return last ? `I said: ${last.content}` : "I have said nothing yet.";
   }
-  return "I am a mock. Ask me for a story or a refund, or set OPENAI_API_KEY for a real model.";
+  return "I am a mock. Ask me for a story, an order or a refund, or set OPENAI_API_KEY for a real model.";
 }
 
 function chunk(members: object): Uint8Array {

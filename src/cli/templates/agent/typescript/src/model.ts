@@ -2,14 +2,18 @@
 import OpenAI from "openai";
 import { mockFetch } from "./mock-model.ts";
 
-export interface Message {
-  role: "user" | "assistant" | "system";
-  content: string;
+export type Message = OpenAI.ChatCompletionMessageParam;
+
+export interface ToolCall {
+  id: string;
+  name: string;
+  /** The JSON that the model has written, which may be wrong. */
+  input: string;
 }
 
 export interface Reply {
-  /** The orders that the model wants to refund. */
-  refunds: number[];
+  message: Message;
+  calls: ToolCall[];
   tokens: number | undefined;
 }
 
@@ -17,15 +21,15 @@ const ANSWER_TOKENS_MAX = 500;
 const INSTRUCTIONS =
   "You help the support staff of a shop. Answer briefly, in plain text. " +
   "When you use the tool refund, say that a person has to approve it.";
-const REFUND = {
-  name: "refund",
-  description: "Asks a person to approve the refund of an order",
-  parameters: {
-    type: "object",
-    properties: { order: { type: "integer" } },
-    required: ["order"],
-  },
+const parameters = {
+  type: "object",
+  properties: { order: { type: "integer" } },
+  required: ["order"],
 };
+const TOOLS = [
+  { name: "find_order", description: "Says where an order is", parameters },
+  { name: "refund", description: "Asks a person to approve the refund of an order", parameters },
+];
 
 // Stet retries the step, and counts each request against the limit, so the client must not retry.
 const mock = process.env.OPENAI_API_KEY ? {} : { apiKey: "mock", fetch: mockFetch };
@@ -33,7 +37,7 @@ const client = new OpenAI({ maxRetries: 0, ...mock });
 
 /** Returns what a request reserves of the budget, until the model reports what it has used. */
 export function estimateTokens(history: Message[]): number {
-  return Math.ceil(JSON.stringify([INSTRUCTIONS, REFUND, history]).length / 3) + ANSWER_TOKENS_MAX;
+  return Math.ceil(JSON.stringify([INSTRUCTIONS, TOOLS, history]).length / 3) + ANSWER_TOKENS_MAX;
 }
 
 export async function askModel(
@@ -45,7 +49,7 @@ export async function askModel(
     {
       model: process.env.OPENAI_MODEL ?? "gpt-4.1-mini",
       messages: [{ role: "system", content: INSTRUCTIONS }, ...history],
-      tools: [{ type: "function", function: REFUND }],
+      tools: TOOLS.map((tool) => ({ type: "function", function: tool })),
       max_completion_tokens: ANSWER_TOKENS_MAX,
       stream_options: { include_usage: true },
     },
@@ -55,9 +59,12 @@ export async function askModel(
     if (choices[0]?.delta.content) onText(choices[0].delta.content);
   }
   const { choices, usage } = await stream.finalChatCompletion();
-  const calls = choices[0]?.message.tool_calls ?? [];
-  const orders: unknown[] = calls.map(
-    (call) => call.type === "function" && JSON.parse(call.function.arguments).order,
+  const { content, tool_calls = [] } = choices[0].message;
+  const calls = tool_calls.flatMap(({ id, ...call }) =>
+    call.type === "function"
+      ? { id, name: call.function.name, input: call.function.arguments }
+      : [],
   );
-  return { refunds: orders.filter((it) => typeof it === "number"), tokens: usage?.total_tokens };
+  const message: Message = { role: "assistant", content, tool_calls };
+  return { message, calls, tokens: usage?.total_tokens };
 }

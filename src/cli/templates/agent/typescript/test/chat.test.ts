@@ -1,10 +1,12 @@
 // Runs the handlers against a test server, whose time the tests control, and talks to them as the
 // page does. `stet` has to be on the PATH.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { after, test } from "node:test";
 import { connect, follow, StetError, submitLink } from "stet-library/page";
 import { startTestServer } from "stet-library/testing";
 import type { Chat, ChatEvent } from "../src/chat.ts";
+import { shop } from "../src/shop.ts";
 
 // Tests always use the mock model.
 delete process.env.OPENAI_API_KEY;
@@ -78,6 +80,39 @@ test("a conversation goes on after its stream was deleted during an answer", asy
   await call.ask("Hello");
 
   assert.match((await until("end", 2)).text, /^I am a mock/);
+});
+
+test("tools run in parallel, and the model gets their results and errors", async (t) => {
+  const { find } = shop;
+  const allBegun = Promise.withResolvers<void>();
+  const finds = t.mock.method(shop, "find", async (...input: Parameters<typeof find>) => {
+    if (input[1] === 8) allBegun.resolve();
+    await allBegun.promise;
+    return await find(...input);
+  });
+  const { call, until } = open("tools");
+
+  await call.ask("Where are the orders 7, 404 and 8?");
+
+  const { text } = await until("end");
+  assert.equal(text, "Order 7 is on its way. There is no order 404. Order 8 is on its way.");
+  assert.equal(finds.mock.callCount(), 3);
+});
+
+test("a stop aborts the running tools, and the model is not asked again", async (t) => {
+  const begun = Promise.withResolvers<AbortSignal>();
+  t.mock.method(shop, "find", (_: string, __: number, signal: AbortSignal) => {
+    begun.resolve(signal);
+    return once(signal, "abort");
+  });
+  const { call, until } = open("impatient");
+  await call.ask("Where are the orders 7 and 8?");
+  const signal = await begun.promise;
+
+  await call.stop((await until("start")).event.id);
+
+  const { event, text } = await until("end");
+  assert.deepEqual([event.outcome, text, signal.aborted], ["stopped", "", true]);
 });
 
 test("only the manager gets the links, and the conversation goes on meanwhile", async (t) => {
