@@ -15,7 +15,13 @@ export type Mode = "Streaming" | "Suspending" | "RequestResponse" | "Killed";
 
 const COMMANDS: Record<Language, readonly [string, ...string[]]> = {
   TypeScript: [process.execPath, "interpreter.ts"],
-  Python: [join(ROOT, ".build", "python", "tools", "bin", "python"), "-B", "interpreter.py"],
+  Python: [join(ROOT, ".build", "python", "tools", "bin", "python"), "interpreter.py"],
+};
+const PYTHON_VARIABLES = {
+  PYTHONPATH: join(ROOT, "src", "libraries", "python"),
+  // Without this cache, each start would compile all packages.
+  PYTHONPYCACHEPREFIX: join(ROOT, ".build", "python", "compiled"),
+  PYTHONDONTWRITEBYTECODE: "",
 };
 const LOG_CHARACTERS_MAX = 4_000;
 
@@ -42,7 +48,7 @@ export class HandlerProcess {
 
   async start(): Promise<void> {
     const [program, ...parameters] = this.#command;
-    const env = { ...process.env, PYTHONPATH: join(ROOT, "src", "libraries", "python") };
+    const env = { ...process.env, ...PYTHON_VARIABLES };
     const child = spawn(program, parameters, { cwd: import.meta.dirname, env });
     const start = ++this.#starts;
     this.#child = child;

@@ -18,6 +18,8 @@ from hypercorn.config import Config
 Part = dict[str, Any]
 Context = stet.ObjectContext
 
+SDK_FUTURES = ("run", "call", "sleep", "awakeable")
+OPERATIONS = (*SDK_FUTURES, "step", "state", "approval", "sdk")
 PORT, *MODES = sys.argv[1:]
 limit = stet.limit("python", each_key=stet.Rule(concurrency=2))
 tickets: dict[int, asyncio.Future[str]] = {}
@@ -47,6 +49,7 @@ class Attempt:
         self.key = ctx.key()
         self.number = next(numbers)
         self.outer = ctx
+        self.is_over = False
         self.report(type="attempt", invocation=ctx.request().id)
 
     async def main(self, ctx: Context, program: Any) -> str:
@@ -64,6 +67,8 @@ class Attempt:
             raise RuntimeError("The handler fails once")
 
     def report(self, **event: object) -> None:
+        if self.is_over and event["type"] != "action":
+            return
         line = json.dumps({**event, "key": self.key, "attempt": self.number})
         os.write(sys.stdout.fileno(), f"{line}\n".encode())
 
@@ -73,7 +78,7 @@ class Attempt:
     def begin(self, ctx: Context, part: Part) -> Callable[[], Awaitable[str]]:
         """Makes a future of the SDK at once. All else starts when it is awaited."""
         self.report(type="begin", id=part["id"])
-        if part["kind"] not in ("run", "call", "sleep", "awakeable"):
+        if part["kind"] not in SDK_FUTURES:
             return lambda: self.make(ctx, part)
         try:
             future = self.sdk_future(ctx, part)
@@ -89,14 +94,26 @@ class Attempt:
     async def finish(self, part: Part, begun: Callable[[], Awaitable[str]]) -> str:
         try:
             outcome = await begun()
-        except asyncio.CancelledError:
-            self.report(type="leave", id=part["id"])
-            raise
-        except Exception as error:
+        except restate.TerminalError as error:
             self.report(type="end", id=part["id"], outcome=outcome_of(error))
+            raise
+        except BaseException as error:
+            self.check_attempt(part)
+            if isinstance(error, asyncio.CancelledError):
+                self.report(type="leave", id=part["id"])
+            else:
+                self.report(type="end", id=part["id"], outcome=outcome_of(error))
             raise
         self.report(type="end", id=part["id"], outcome=outcome)
         return outcome
+
+    def check_attempt(self, part: Part) -> None:
+        """The end of an attempt unwinds its tasks, and a write tells that from other causes."""
+        if part["kind"] in OPERATIONS:
+            try:
+                self.outer.set("left", part["id"])
+            except BaseException:
+                self.is_over = True
 
     async def make(self, ctx: Context, part: Part) -> str:
         match part["kind"]:
@@ -147,10 +164,8 @@ class Attempt:
                 except restate.TerminalError:
                     await self.run(ctx, second)
                 except asyncio.CancelledError:
-                    # A task that its group has cancelled cleans up too. If the end of the attempt
-                    # is the cause, the write raises, and the ledger hears no more.
+                    # A task that its group has cancelled cleans up too.
                     if part["style"] == 0:
-                        self.outer.set("left", part["id"])
                         await self.run(ctx, second)
                     raise
 
