@@ -26,6 +26,7 @@ const WAYS: readonly (readonly [mode: Mode, isOldOrder?: true])[] = [
 const CALLS_MAX = 12;
 const LOOK_MS = 1_000;
 const JOURNAL_MISMATCH = 570;
+const CODES: Readonly<Record<string, string>> = { timeout: '"code":408', cancelled: '"code":409' };
 
 export interface CampaignOptions {
   readonly node: NodeProcess;
@@ -179,7 +180,7 @@ class Campaign {
     const { root } = ledger.program;
     const end = ledger.entries.findLast((it) => it.type === "end" && it.id === root.id);
     const expected = end?.type === "end" ? end.outcome : "an outcome";
-    if (!new RegExp(expected.replace("timeout", "time"), "i").test(answer))
+    if (!answer.includes(CODES[expected] ?? expected))
       faults.push(`result: the caller has got ${answer} instead of ${expected}`);
     return faults;
   }

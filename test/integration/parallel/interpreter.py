@@ -17,11 +17,12 @@ from hypercorn.config import Config
 
 Part = dict[str, Any]
 Context = stet.ObjectContext
+Future = restate.RestateDurableFuture[Any]
 
 SDK_FUTURES = ("run", "call", "sleep", "awakeable")
-OPERATIONS = (*SDK_FUTURES, "step", "state", "approval", "sdk")
+OPERATIONS = (*SDK_FUTURES, "step", "state", "approval", "append", "sdk")
 PORT, *MODES = sys.argv[1:]
-limit = stet.limit("python", each_key=stet.Rule(concurrency=2))
+limit = stet.limit("python", each_key=stet.Rule(concurrency=1))
 tickets: dict[int, asyncio.Future[str]] = {}
 failed_keys: set[str] = set()
 numbers = itertools.count(1)
@@ -125,6 +126,9 @@ class Attempt:
                 before = ctx.get("last", type_hint=int)
                 ctx.set("last", part["id"])
                 return f"value {await before or 0}"
+            case "append":
+                await ctx.stream(self.key).append("message")
+                return f"value {part['id']}"
             case "approval":
                 choice = f"value {part['id']}"
 
@@ -228,7 +232,7 @@ class Attempt:
             return await ctx.stream(f"{self.key}-{part['id']}").run("work", write, **options)
         return await ctx.step("work", self.act, part, None, **options)
 
-    def sdk_future(self, ctx: Context, part: Part) -> restate.RestateDurableFuture[Any]:
+    def sdk_future(self, ctx: Context, part: Part) -> Future:
         if part["kind"] == "run":
             return ctx.run_typed("work", self.act, part=part)
         if part["kind"] == "call":
@@ -241,6 +245,27 @@ class Attempt:
 
     async def sdk_combinator(self, ctx: Context, part: Part) -> str:
         members = {self.sdk_future(ctx, child): child for child in part["children"]}
+        first = next(iter(members))
+        if "timeoutMs" in part:
+            late = ctx.sleep(timedelta(milliseconds=part["timeoutMs"]))
+            if (await restate.select(first=first, late=late))[0] == "late":
+                raise restate.TerminalError("Too late", 408)
+            return await value_of(members[first], first)
+        if "isShared" not in part:
+            return await self.combine(part, members)
+
+        async def watch() -> str:
+            try:
+                await first
+            except restate.TerminalError as error:
+                if outcome_of(error) == "cancelled":
+                    raise
+            return ""
+
+        branches = [watch(), self.combine(part, members)]
+        return "".join(await asyncio.gather(*(branches[::-1] if part["style"] else branches)))
+
+    async def combine(self, part: Part, members: dict[Future, Part]) -> str:
         if part["combinator"] in ("race", "any"):
             futures = {str(place): future for place, future in enumerate(members)}
             place, _ = await restate.select(**futures)

@@ -15,7 +15,7 @@ type Context = stet.ObjectContext;
 type Combine = (members: readonly Promise<Outcome>[]) => Promise<unknown>;
 
 const [port, ...modes] = process.argv.slice(2);
-const limit = stet.limit("typescript", { eachKey: { concurrency: 2 } });
+const limit = stet.limit("typescript", { eachKey: { concurrency: 1 } });
 const tickets = new Map<number, (answer: Answer) => void>();
 const failedKeys = new Set<string>();
 let numbers = 0;
@@ -107,6 +107,8 @@ class Attempt {
         context.set("last", part.id);
         return before.then((id) => `value ${id ?? 0}`);
       }
+      case "append":
+        return context.stream(this.#key).append("message").then(() => `value ${part.id}`);
       case "approval": {
         const choice = `value ${part.id}`;
         return context.approval({
@@ -180,9 +182,22 @@ class Attempt {
     return promise;
   }
 
-  async #sdkCombinator(context: Context, { combinator, children }: Part): Promise<Outcome> {
+  async #sdkCombinator(context: Context, part: Part): Promise<Outcome> {
+    const members = part.children.map((child) => this.#sdkPromise(context, child));
+    const ignore = (error: unknown) => outcomeOf(error) === "cancelled" && throwFirst(error);
+    const watch = () => part.isShared && members[0]?.catch(ignore);
+    const [, outcome] = await Promise.all([
+      part.style === 0 && watch(),
+      this.#combine(part, members),
+      part.style === 1 && watch(),
+    ]);
+    return outcome;
+  }
+
+  async #combine(part: Part, members: restate.RestatePromise<Outcome>[]): Promise<Outcome> {
     const { RestatePromise } = restate;
-    const members = children.map((child) => this.#sdkPromise(context, child));
+    const { combinator, timeoutMs = 0 } = part;
+    if (combinator === undefined) return `${await members[0]?.orTimeout(timeoutMs)}`;
     if (combinator === "all") return (await RestatePromise.all(members)).join();
     if (combinator === "race") return await RestatePromise.race(members);
     if (combinator === "any") return await RestatePromise.any(members).catch(throwFirst);

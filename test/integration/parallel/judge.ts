@@ -97,6 +97,7 @@ function* checkValues({ program, entries }: History, moves: readonly Move[]): Ge
     if (!isOperation(part)) return !outcome.startsWith("unexpected");
     if (part.kind === "state") return outcome === `value ${lastWriter(part, before, parts)}`;
     if (part.kind !== "sdk") return own(part).includes(outcome);
+    if (outcome === "timeout") return part.timeoutMs !== undefined;
     const members = outcome.split(",");
     if (members.length === 1) return part.children.flatMap(own).includes(outcome);
     return part.children.every((child, index) => isRight(child, members[index] ?? "", before));

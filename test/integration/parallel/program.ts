@@ -2,17 +2,18 @@
 import { SeededRandom } from "../../faults/crash/seeded-random.ts";
 
 /** The operations of a context. `sdk` is a combinator of the SDK over its own promises. */
-const OPERATIONS = ["step", "run", "call", "sleep", "state", "awakeable", "approval", "sdk"];
+const OPERATIONS = [
+  ...(["step", "approval", "append", "state"] as const),
+  ...(["run", "call", "sleep", "awakeable", "sdk"] as const),
+];
 const COMBINATORS = ["all", "allSettled", "race", "any"] as const;
 
 export type Combinator = (typeof COMBINATORS)[number];
-type SdkKind = "run" | "call" | "sleep" | "awakeable";
-type OperationKind = SdkKind | "step" | "state" | "approval" | "sdk";
 /** `ahead` makes its first child, and awaits it after the second. `catch` has a compensation. */
 type BlockKind = Combinator | "sequence" | "helper" | "pool" | "ahead" | "catch" | "stoppable";
 
 export interface Part {
-  readonly kind: OperationKind | BlockKind;
+  readonly kind: (typeof OPERATIONS)[number] | BlockKind;
   /** All steps of a program have the same name, so only this tells their results apart. */
   readonly id: number;
   readonly children: readonly Part[];
@@ -26,7 +27,10 @@ export interface Part {
   readonly timeoutMs?: number;
   /** The ledger holds the action until the part with this id has ended. */
   readonly heldFor?: number;
+  /** Without one, `sdk` gives its only member a timeout. */
   readonly combinator?: Combinator;
+  /** Another branch awaits the first member too. */
+  readonly isShared?: true;
   /** Selects one of the ways in which Python says the same. */
   readonly style?: number;
 }
@@ -42,7 +46,7 @@ export interface Program {
 }
 
 export function isOperation({ kind }: Part): boolean {
-  return OPERATIONS.includes(kind);
+  return OPERATIONS.some((each) => each === kind);
 }
 
 /** Lists a part and all below it. */
@@ -73,7 +77,8 @@ class Generator {
   }
 
   program(): Program {
-    const root = this.#block(this.#pick([4, 6, 9, 12, 16]));
+    const size = this.#pick([4, 6, 9, 12, 16]);
+    const root = this.#below(4) === 0 ? this.#withCleanUp(size) : this.#block(size);
     const count = partsOf(root).filter(isOperation).length;
     const cancellations = this.#pick([0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 2]);
     const cancelAt = Array.from({ length: cancellations }, () => 1 + this.#below(count * 0.7));
@@ -113,6 +118,14 @@ class Generator {
     }
   }
 
+  /** The limit has one permit, so the last step hangs if any step before has kept that. */
+  #withCleanUp(size: number): Part {
+    return this.#part("sequence", {}, () => [
+      this.#part("allSettled", {}, () => [this.#block(size)]),
+      this.#part("step", { hasLimit: true }),
+    ]);
+  }
+
   /** Returns a block that would go on after a cancellation, as the loop of an agent does. */
   #persistent(size: number): Part {
     const turn = () => this.#part("allSettled", {}, () => [this.#any(size / 3), this.#operation()]);
@@ -134,13 +147,16 @@ class Generator {
   }
 
   #operation(): Part {
-    const share = this.#below(20);
+    const share = this.#below(23);
     if (share < 10) return this.#step();
     if (share < 16) return this.#sdkPromise();
     if (share < 17) return this.#part("state", {});
     if (share < 18) return this.#part("approval", { amount: this.#duration() });
+    if (share < 19) return this.#part("append", {});
+    if (share < 20) return this.#part("sdk", { timeoutMs: 20 }, () => [this.#sdkPromise()]);
+    const shared = this.#below(2) === 0 && { isShared: true as const, style: this.#below(2) };
     const members = () => Array.from({ length: 2 + this.#below(2) }, () => this.#sdkPromise());
-    return this.#part("sdk", { combinator: this.#pick(COMBINATORS) }, members);
+    return this.#part("sdk", { combinator: this.#pick(COMBINATORS), ...shared }, members);
   }
 
   #step(): Part {
@@ -149,7 +165,7 @@ class Generator {
     return this.#part("step", {
       amount: this.#duration(),
       ...this.#failure(["terminally", "terminally", "once", "once"], 13),
-      ...(this.#below(4) === 0 && { hasLimit: true }),
+      ...(this.#below(3) === 0 && { hasLimit: true }),
       ...(this.#below(8) === 0 && { isStreamed: true }),
       ...(this.#below(4) === 0 && { maxAttempts: this.#pick([1, 3]) }),
       ...(timeoutMs && { timeoutMs }),
