@@ -145,7 +145,8 @@ function applyEvent(
       if (progress.status.metadata.hasClaims === true) reportTicketStarts(turn, id, event.upTo);
       return "goes-on";
     case "ask-limits":
-      applyRetryLimitRequest(turn, progress, event.number);
+      // A forwarded failure has overtaken this request. A call in the table holds no slot.
+      if (progress.retry?.isQueued !== true) applyRetryLimitRequest(turn, progress, event.number);
       return "goes-on";
     case "suspend":
       suspend(turn, progress, event);

@@ -1,5 +1,8 @@
 // A failed attempt puts its invocation into the table of retries, and others take it out again.
 import { expect, test } from "vitest";
+import type { AttemptEvent, InvokedStatus } from "#core/model/index";
+import { ASK, failed } from "#fixtures/limit-events";
+import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import { invoke, local, queuedFailure, requestId } from "#fixtures/partition-commands";
 
@@ -55,4 +58,18 @@ test("a forwarded failure ends the attempt that the new leader is about to start
   const effects = await partition.apply({ kind: "attempt-event", ...report });
 
   expect(effectsOf(effects, "abort")).toHaveLength(1);
+});
+
+test("a request to the limits takes no slot behind a forwarded failure", async () => {
+  const limits = await LimitPartitions.open([limitRule("m", { concurrency: 1 })]);
+  await limits.call("a", { limit: "m" });
+  const { token } = (await limits.calls.invocation(local("a"))) as InvokedStatus;
+  const report = { kind: "attempt-event", invocationId: local("a"), token, sequence: 1 } as const;
+  const failure = { ...queuedFailure(DUE_MS), ...failed({ freesSlots: true }) } as AttemptEvent;
+
+  await limits.apply({ ...report, events: [failure], leadership: 1, requestId: requestId(9) });
+  await limits.apply({ ...report, events: [ASK], leadership: token + 1 });
+  await limits.call("b", { limit: "m" });
+
+  expect(limits.started).toEqual(["a", "b"]);
 });
