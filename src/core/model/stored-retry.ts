@@ -49,6 +49,7 @@ export interface RetryRange {
   readonly deploymentId: DeploymentId | undefined;
   /** True for the invocations that skip attempts. They start as soon as the deployment is back. */
   readonly isDown: boolean;
+  readonly isPinned: boolean;
 }
 
 /**
@@ -67,5 +68,6 @@ export function retryRangeNameOf(
 export function parseRetryRange(name: string): RetryRange {
   const [kind, id, ...service] = name.split("/");
   const deploymentId = (id || undefined) as DeploymentId | undefined;
-  return { name, service: service.join("/"), deploymentId, isDown: kind !== "due" };
+  const [isDown, isPinned] = [kind !== "due", kind === "pinned"];
+  return { name, service: service.join("/"), deploymentId, isDown, isPinned };
 }

@@ -1,4 +1,4 @@
-import type { AttemptEvent, AttemptFailure } from "#core/model/index";
+import type { AttemptEvent, AttemptFailure, SkippedAttempts } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { limitRefundEvent, retriesExhaustedEvent } from "../execution/last-events.ts";
 import { observeAttemptEnd } from "../execution/observe-end.ts";
@@ -94,18 +94,10 @@ function decide(active: ActiveInvocation, failed: FailedAttempt, context: Failur
   const nowMs = clock.nowMs();
   const skipped = failed.down && active.skipped;
   active.skipped = undefined;
-  // The handler may have run behind a proxy, so such an attempt is one of the skipped ones.
-  const usedCount = failed.neverStarted ? 0 : 1;
-  if (skipped !== undefined && nowMs < skipped.untilMs && usedCount <= skipped.count) {
-    // An early attempt during an outage leaves the last one at its time.
-    const count = skipped.count - usedCount;
-    active.skipped = count === 0 && usedCount > 0 ? undefined : { ...skipped, count };
-    active.budgetUsed += usedCount;
-    active.failuresSinceEntry -= 1 - usedCount;
-    const delayMs = skipped.untilMs - nowMs;
-    return { decision: { kind: "retry", delayMs, usesBudget: false } satisfies RetryDecision };
-  }
-  if (skipped !== undefined && context.retries.reachedAtMsOf(active) < skipped.sinceMs)
+  if (skipped !== undefined && nowMs < skipped.untilMs) {
+    const decision = decideAfterProbe(active, failed, skipped, context);
+    if (decision !== undefined) return { decision };
+  } else if (skipped !== undefined && context.retries.reachedAtMsOf(active) < skipped.sinceMs)
     active.budgetUsed += skipped.count;
   // After a back-off error (such as 429), the invocation's limit decides when to retry, and the
   // retry policy does not count the attempt.
@@ -131,6 +123,27 @@ function decide(active: ActiveInvocation, failed: FailedAttempt, context: Failur
   return { decision: { ...planned, delayMs }, rejection };
 }
 
+/**
+ * An early attempt during an outage leaves the last one at its time. Returns undefined if the call
+ * goes back to its policy's delays, since it would be probed more often than those allow.
+ */
+function decideAfterProbe(
+  active: ActiveInvocation,
+  { neverStarted }: FailedAttempt,
+  skipped: SkippedAttempts,
+  { options, retries }: FailureContext,
+): RetryDecision | undefined {
+  // The handler may have run behind a proxy, so such an attempt is one of the skipped ones.
+  const usedCount = neverStarted ? 0 : Math.min(1, skipped.count);
+  if (usedCount > 0 && !retries.isOutageLarge(active, "gateway")) return undefined;
+  const count = skipped.count - usedCount;
+  active.skipped = neverStarted || count > 0 ? { ...skipped, count } : undefined;
+  active.budgetUsed += usedCount;
+  active.failuresSinceEntry -= 1 - usedCount;
+  const delayMs = Math.max(0, skipped.untilMs - options.clock.nowMs());
+  return { kind: "retry", delayMs, usesBudget: false };
+}
+
 function maySkip(
   active: ActiveInvocation,
   { down }: FailedAttempt,
@@ -142,5 +155,5 @@ function maySkip(
   // Probes of a handler that may run must not undercut a long delay of its policy.
   if (down === "gateway" && active.retryPolicy.maxIntervalMs > PROBED_BACKOFF_MS_MAX) return false;
   // A call that freed its slots at once would let the limit's whole queue run into the outage.
-  return (!isLimited || delayMs >= LONG_BACKOFF_MS) && retries.isOutageLarge(active);
+  return (!isLimited || delayMs >= LONG_BACKOFF_MS) && retries.isOutageLarge(active, down);
 }

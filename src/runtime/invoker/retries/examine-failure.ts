@@ -20,8 +20,11 @@ export function examineFailure(
   const nowMs = options.clock.monotonicMs();
   const isBehindProxy = isGatewayError && retries.gatewayErrors.add(active.lastDeploymentId, nowMs);
   // A proxy's requested delay, or a flow control limit's backoff, overrides the policy.
-  const isGateway = isBehindProxy && retryDelayMs === undefined && !isLimited;
-  const down = stream.isUnreachable ? "unreachable" : isGateway ? "gateway" : undefined;
+  const mayBeGateway = isGatewayError && retryDelayMs === undefined && !isLimited;
+  // An outage may change its form, as from refused connections to timeouts or a proxy's errors.
+  const isGateway = mayBeGateway && (isBehindProxy || active.retriedFrom?.isProbing === true);
+  const isUnreachable = stream.isUnreachable || (neverStarted && active.skipped !== undefined);
+  const down = isUnreachable ? "unreachable" : isGateway ? "gateway" : undefined;
   if (down !== undefined) retries.noteUnreachable(active);
   else if (stream.hasHead && !isGatewayError) retries.noteReached(active);
   return { cause, neverStarted, retryDelayMs, down };

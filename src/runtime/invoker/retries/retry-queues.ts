@@ -96,9 +96,15 @@ export class RetryQueues implements WatchedQueue {
     return this.#of(service).reduce((sum, { held }) => sum + held.count, 0);
   }
 
-  /** True if so many retries wait for this invocation's deployment that it should skip attempts. */
-  isOutageLarge({ service, lastDeploymentId }: ActiveInvocation): boolean {
-    const queues = this.#of(service, lastDeploymentId);
+  /**
+   * True if so many retries wait for this invocation's deployment that it should skip attempts.
+   * Probes use up attempts behind a proxy, so only the calls that would share them count there.
+   */
+  isOutageLarge(active: ActiveInvocation, down: "unreachable" | "gateway"): boolean {
+    const isPinned = active.pinnedId !== undefined;
+    const queues = this.#of(active.service, active.lastDeploymentId).filter(
+      ({ range }) => down === "unreachable" || !range.isDown || range.isPinned === isPinned,
+    );
     const count = queues.reduce((sum, queue) => sum + queue.held.count + queue.storedCount, 0);
     return count >= LARGE_OUTAGE_MIN;
   }
