@@ -417,9 +417,9 @@ export class AttemptStream
       this.close();
       return;
     }
-    // Never time out while reading is paused for memory, or while a Lambda function runs, since
+    // Never time out while the node has paused reading, or while a Lambda function runs, since
     // neither can show activity. A timeout would not stop the function, only lose its result.
-    const isMute = this.#memory.awaitsMemory || this.#request?.hidesSteps === true;
+    const isMute = this.#isHeldUp || this.#request?.hidesSteps === true;
     const idleMs = isMute ? 0 : this.silentMs;
     const timeoutMs = this.#timeoutMs();
     if (idleMs < timeoutMs) {
@@ -544,7 +544,9 @@ export class AttemptStream
   }
 
   #resumeReading(): void {
-    if (!this.#isHeldUp) this.#request?.resumeReading();
+    if (this.#isHeldUp) return;
+    this.#lastActivityMs = this.#environment.clock.monotonicMs();
+    this.#request?.resumeReading();
   }
 
   /** After the outcome, resets the stream or gives the peer a short time to end it. */

@@ -114,6 +114,22 @@ describe("slow partitions", () => {
 
     expect(node.stream.isReading).toBe(true);
   });
+
+  test("the time in which a stream is not read does not count against its handler", () => {
+    const node = new FakeNode({ countsAppliedReports: true, limits: { unappliedBytesMax: 50 } });
+    const id = node.invoke();
+    node.stream.head();
+    node.stream.send(run(1));
+    node.stream.send(output("x".repeat(60)));
+    node.pass(3_600_000);
+    for (const _ of node.reports) node.invoker.reportApplied(id, 1);
+
+    node.pass(600_000);
+    expect(node.events.at(-1)?.kind).toBe("command");
+    node.pass(120_000);
+
+    expect(node.events.at(-1)?.kind).toBe("fail-attempt");
+  });
 });
 
 describe("the common memory", () => {
