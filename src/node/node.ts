@@ -297,7 +297,9 @@ class StetNode {
     const handOver = () => cluster.drainLeadership(configuration.raft.drainTimeoutMs);
     if (formatAllows(cluster.format, "carried-attempts")) {
       await handOver();
-      await invoker.windDown(stepsMs && endMs - world.clock.monotonicMs());
+      const leftMs = stepsMs && endMs - world.clock.monotonicMs();
+      if (leftMs === undefined) await invoker.windDown();
+      else await invoker.stopping.run(leftMs, async (untilMs) => stop?.serveUntil(untilMs));
       invoker.stopping.cutOffSteps();
       await stop?.awaitLastReports(endMs);
     } else {

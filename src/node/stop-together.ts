@@ -17,8 +17,11 @@ const SILENT_MS_MAX = 5_000;
 /** The log mentions a wait for other nodes after this time. */
 const QUIET_MS = 1_000;
 
-/** A node that is `finishing` has been told to stop, and has not recorded all its steps yet. */
-type StopPhase = "running" | "finishing" | "finished";
+/**
+ * A node that is `finishing` has been told to stop, and waits for the steps that ran then. One that
+ * is `closing` has only short calls and its last reports left.
+ */
+type StopPhase = "running" | "finishing" | "closing" | "finished";
 
 interface StopParts {
   readonly cluster: Cluster;
@@ -64,13 +67,19 @@ export class StopCoordinator {
     }
   }
 
-  /** Resolves when no steps of other nodes need this one, or at `endMs`. */
-  async awaitPeers(endMs: number): Promise<void> {
+  /** Resolves when no long step of a peer can still make calls to this node, or at `endMs`. */
+  serveUntil(endMs: number): Promise<void> {
+    this.phase = "closing";
+    return this.awaitPeers(endMs, ["finishing"]);
+  }
+
+  /** Resolves when no steps of the nodes in these phases need this one, or at `endMs`. */
+  async awaitPeers(endMs: number, phases: StopPhase[] = ["finishing", "closing"]): Promise<void> {
     const { host, world, logger } = this.#parts;
     const leadsForOthers = (id: number) => host.processor(id)?.leader?.elsewhere.hasAny;
     let logAtMs = world.clock.monotonicMs() + QUIET_MS;
     while (world.clock.monotonicMs() < endMs) {
-      const nodes = await this.#findDependentPeers();
+      const nodes = await this.#findDependentPeers(phases);
       if (nodes.length === 0 && !host.partitionIds.some(leadsForOthers)) return;
       if (world.clock.monotonicMs() >= logAtMs) {
         logAtMs = Number.POSITIVE_INFINITY;
@@ -80,7 +89,7 @@ export class StopCoordinator {
     }
   }
 
-  async #findDependentPeers(): Promise<number[]> {
+  async #findDependentPeers(phases: readonly StopPhase[]): Promise<number[]> {
     const { membership, table } = this.#parts.cluster;
     const peers = membership.nodes().filter(({ nodeId }) => !this.#isSelf(nodeId));
     await Promise.all(peers.map(({ nodeId }) => this.#ask(nodeId)));
@@ -90,7 +99,7 @@ export class StopCoordinator {
       (id) => table.find(id) !== undefined && !this.#hasMajority(id, stays),
     );
     if (!isNeeded) return [];
-    return [...this.#peers].flatMap(([node, phase]) => (phase === "finishing" ? [node] : []));
+    return [...this.#peers].flatMap(([node, phase]) => (phases.includes(phase) ? [node] : []));
   }
 
   async #ask(nodeId: number): Promise<void> {
@@ -108,7 +117,8 @@ export class StopCoordinator {
       // before 0.6.0, refuses the call, and waits for no steps.
       const isSlow = (error as { readonly code?: string }).code === "CALL_TIMED_OUT";
       if (!isSlow) this.#peers.delete(nodeId);
-      else if (this.#peers.get(nodeId) !== "finished") this.#peers.set(nodeId, "finishing");
+      else if ((this.#peers.get(nodeId) ?? "running") === "running")
+        this.#peers.set(nodeId, "finishing");
     }
   }
 

@@ -507,7 +507,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#abandoned.add(active, stream);
     const isIdle = outcome.kind === "suspended" && !stream.hasProgress;
     this.#repeated.noteEnd(active, isIdle, this.#options.clock.monotonicMs());
-    this.stopping.noteDuration(active);
+    this.stopping.noteDuration(active, outcome.kind !== "failed");
     if (outcome.kind === "failed") {
       observeCutOff(this.#options, stream, outcome.cause);
       const failed = examineFailure(active, stream, outcome, this.#failureContextOf(active));

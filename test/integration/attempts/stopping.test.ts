@@ -18,6 +18,7 @@ const running = new Map<string, () => void>();
 const cart = restate.object({
   name: "Cart",
   handlers: {
+    count: async () => 7,
     pay: (context: restate.ObjectContext, name: string) =>
       context.run(name, () => new Promise<void>((resolve) => running.set(name, resolve))),
   },
@@ -105,6 +106,24 @@ test("nodes that stop together keep their majority until all steps are recorded"
     const { json } = await exchange("GET", `${admin}/stet/invocations/${id}/journal`);
     expect(json.attempts).toEqual([]);
   }
+});
+
+test("a node that stops with its peers takes short calls while their steps run", async () => {
+  const former = await findLeader();
+  const next = after(former);
+  await begin(ingressOf(former), "Jobs/awaited", "uses tools");
+  await stet(next, `partitions leadership transfer 0 --node ${next.name}`);
+  await eventually(async () => expect(await findLeader()).toBe(next));
+
+  for (const node of [former, after(next), next]) cluster.signal(node.index, "SIGTERM");
+  await after(next).process.whenSaid("Waiting for the steps of other nodes");
+  const answer = await exchange("POST", `${ingressOf(former)}/Cart/tools/count`);
+  finish("uses tools");
+
+  for (const { index } of cluster.nodes) expect(await cluster.exited(index)).toBe(0);
+  for (const { index } of cluster.nodes) cluster.startNode(index);
+  await cluster.waitUntilSettled();
+  expect([answer.json, startsOf("uses tools")]).toEqual([7, 1]);
 });
 
 test("a drain names the steps that it waits for, and health says that it waits", async () => {

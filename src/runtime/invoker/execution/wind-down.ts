@@ -13,7 +13,7 @@ const LOG_INTERVAL_MS = 10_000;
 /** The log names this many of the invocations that a node waits for, and as many steps of each. */
 const NAMED_MAX = 10;
 const NAME_LENGTH_MAX = 100;
-/** A handler counts as slow for `REMEMBERED_MS` after one of its attempts has taken this long. */
+/** Such an attempt makes its handler slow, until a fast one ends `REMEMBERED_MS` later. */
 const SLOW_MS = 1_000;
 const REMEMBERED_MS = 600_000;
 
@@ -37,8 +37,10 @@ export interface WindDownOptions extends Pick<InvokerOptions, "clock" | "schedul
  */
 export class WindDown {
   readonly #options: WindDownOptions;
-  /** The time of each handler's latest slow attempt. The registry bounds their number. */
-  readonly #slow = new Map<string, number>();
+  /** Each handler is fast, or has the time of its last slow attempt. The registry bounds them. */
+  readonly #speeds = new Map<string, number | "fast">();
+  /** A handler that has not run yet may start until this time, which leaves it half of the stop. */
+  #unknownUntilMs = 0;
   #holds: "none" | "slow" | "all" = "none";
 
   constructor(options: WindDownOptions) {
@@ -61,25 +63,34 @@ export class WindDown {
     }
   }
 
-  /** Notes how long an attempt has taken so far. */
-  noteDuration({ target, startedAtMs }: ActiveInvocation): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    if (nowMs - startedAtMs > SLOW_MS) this.#slow.set(`${target.service}/${target.handler}`, nowMs);
+  /** Notes how long an attempt has taken so far. Only one that has succeeded proves speed. */
+  noteDuration({ target, startedAtMs }: ActiveInvocation, hasSucceeded = false): void {
+    const [name, nowMs] = [nameOf(target), this.#options.clock.monotonicMs()];
+    const known = this.#speeds.get(name) ?? -REMEMBERED_MS;
+    if (nowMs - startedAtMs > SLOW_MS) this.#speeds.set(name, nowMs);
+    else if (hasSucceeded && known !== "fast" && nowMs - known >= REMEMBERED_MS)
+      this.#speeds.set(name, "fast");
   }
 
   /** Returns true if the invocation must not start, since the node is stopping. */
   holds({ target }: ActiveInvocation): boolean {
     if (this.#holds !== "slow") return this.#holds === "all";
-    const slowAtMs = this.#slow.get(`${target.service}/${target.handler}`) ?? -REMEMBERED_MS;
-    return this.#options.clock.monotonicMs() - slowAtMs < REMEMBERED_MS;
+    const known = this.#speeds.get(nameOf(target));
+    if (known !== undefined) return known !== "fast";
+    return this.#options.clock.monotonicMs() > this.#unknownUntilMs;
   }
 
-  /** Resolves when no step runs any more, or after `timeoutMs`. */
-  async run(timeoutMs: number): Promise<void> {
+  /**
+   * Resolves when no step runs any more, or after `timeoutMs`.
+   * @param awaitPeers resolves when the steps of other nodes need no more short calls of this one
+   */
+  async run(timeoutMs: number, awaitPeers?: (endMs: number) => Promise<void>): Promise<void> {
     const endMs = this.#options.clock.monotonicMs() + timeoutMs;
+    this.#unknownUntilMs = endMs - timeoutMs / 2;
     for (const active of this.#options.invocations()) if (active.stream) this.noteDuration(active);
     this.#hold("slow");
     let isInTime = await this.#awaitRunning(endMs);
+    await awaitPeers?.(endMs - 2 * SLOW_MS);
     this.#hold("all");
     // Further rounds are for the attempts that have begun, or have woken, during the one before.
     const isInStep = ({ stream }: ActiveInvocation) => stream?.isInStep === true;
@@ -135,11 +146,15 @@ function losesWork({ stream, limits }: ActiveInvocation): boolean {
   );
 }
 
+function nameOf({ service, handler }: ActiveInvocation["target"]): string {
+  return `${service}/${handler}`;
+}
+
 function describe(busy: readonly ActiveInvocation[]) {
   const named = busy.slice(0, NAMED_MAX).map(({ invocationId, target, stream }) => {
     const names = stream?.stepNames.slice(0, NAMED_MAX) ?? [];
     const steps = names.map((name) => JSON.stringify(shortenText(name, NAME_LENGTH_MAX)));
-    return [invocationId, `${target.service}/${target.handler}`, ...steps].join(" ");
+    return [invocationId, nameOf(target), ...steps].join(" ");
   });
   return { invocationCount: busy.length, invocations: named };
 }

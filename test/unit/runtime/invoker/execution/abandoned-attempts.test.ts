@@ -190,6 +190,29 @@ describe("before a stop", () => {
     expect(node.invoker.busyHandlers(node.partitionId)).toEqual([]);
   });
 
+  test.each([
+    ["has never run", undefined, 10_000, true],
+    ["has never run, late in the stop", undefined, 40_000, false],
+    ["was fast, late in the stop", 10, 40_000, true],
+    ["was slow an hour ago", 5_000, 10_000, false],
+  ])("a handler that %s", (_, tookMs, afterMs, starts) => {
+    const node = new FakeNode();
+    if (tookMs !== undefined) {
+      node.invoke();
+      node.stream.head();
+      node.pass(tookMs);
+      node.stream.send(suspension({ awaitingOn: { waitingCompletions: [1] } }));
+    }
+    node.pass(3_600_000);
+    const { length } = node.streams;
+
+    void node.invoker.stopping.run(55_000, () => new Promise(() => undefined));
+    node.pass(afterMs);
+    node.invoke();
+
+    expect(node.streams.length > length).toBe(starts);
+  });
+
   test("a handler that goes on is given up after a while", async () => {
     const { node, first } = running();
     const over = node.invoker.windDown();
