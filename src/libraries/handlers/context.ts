@@ -3,11 +3,13 @@ import type * as restate from "@restatedev/restate-sdk/fetch";
 import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
+import type { Operation } from "#libraries/client/operation";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
 import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
 import { readBudget } from "./permits.ts";
+import type { Recorded } from "./recorded.ts";
 import { Rounds } from "./rounds.ts";
 import { Scheduler, type Step } from "./scheduler.ts";
 import { limitedStep, type PlainStep, plainStep, type StepOptions } from "./steps.ts";
@@ -20,6 +22,12 @@ import { openStream, type Stream } from "./streams.ts";
 export interface Features<Tenant = string> {
   /** The scope of this call. */
   readonly tenant: Tenant;
+  /** A step whose `serde` keeps the type of its result. */
+  step<T, Unit extends string = never>(
+    name: string,
+    action: (run: StepRun) => T | Promise<T>,
+    options: StepOptions<T, Unit> & { readonly serde: restate.Serde<T> },
+  ): Step<T>;
   /**
    * Like `run`, but the step may have a limit, and backs off if its provider answers 429. Its
    * result is recorded as JSON, unless it has a `serde`.
@@ -28,7 +36,7 @@ export interface Features<Tenant = string> {
     name: string,
     action: (run: StepRun) => T | Promise<T>,
     options?: StepOptions<T, Unit> & { readonly serde?: restate.Serde<T> },
-  ): Step<T>;
+  ): Step<Recorded<T>>;
   /**
    * Runs a block that no `catch` or `allSettled` keeps going after a cancellation: each use of its
    * context then throws a `CancelledError`, and so does the block. The outer context can clean up.
@@ -121,7 +129,7 @@ function createFeatures(
     step<T>(name: string, action: PlainStep<T>["action"], given?: object) {
       const { serde, ...options }: { serde?: restate.Serde<T> } = given ?? {};
       const create = (run: RunStep) => plainStep(context, { name, action, serde }, run);
-      return scheduler.step(limitedStep(context, options, create), name);
+      return scheduler.step(limitedStep(context, options, create) as Operation<never>, name);
     },
     async stoppable(body) {
       const { rounds } = scheduler;

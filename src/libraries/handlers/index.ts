@@ -20,6 +20,7 @@ export type { Indexed, ListOptions, ValuesOf } from "./lists.ts";
 export { handlerMetadata, metadata } from "./metadata.ts";
 export type { IndexValues } from "./paths.ts";
 export { LimitError } from "./permits.ts";
+export type { Recorded } from "./recorded.ts";
 export type { Step } from "./scheduler.ts";
 export type { StepOptions } from "./steps.ts";
 export type { SharedStream, Stream } from "./streams.ts";

@@ -16,6 +16,7 @@ import type {
 import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { printDuration, refuseUnknown } from "./checks.ts";
 import { backingOff } from "./provider-errors.ts";
+import type { Recorded } from "./recorded.ts";
 import type { Scheduler, Step } from "./scheduler.ts";
 import { encodeResult, limitedStep, type StepOptions } from "./steps.ts";
 
@@ -59,7 +60,7 @@ export interface Stream<Message> {
     name: string,
     action: (draft: Draft<Message>) => T | Promise<T>,
     options?: StepOptions<T, Unit> & DraftOptions,
-  ): Step<T>;
+  ): Step<Recorded<T>>;
   /** Appends messages exactly once. Each call is a journal entry, so use `run` for tokens. */
   append(...messages: [Message, ...Message[]]): Promise<StreamEnd>;
   /** Creates the stream, or changes its settings. */
@@ -103,7 +104,7 @@ export function openStream<Message>(
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
       return scheduler.step(
-        limitedStep(context, options, (run) => streamedStep({ ...step, run }, draft)),
+        limitedStep(context, options, (run) => streamedStep({ ...step, run }, draft)) as Operation<never>,
       );
     },
     append: (...messages) => tracked("append", messages),

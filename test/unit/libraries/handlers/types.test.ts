@@ -266,3 +266,37 @@ compiles("a tool that takes input needs a schema, which types its handler", asyn
   // @ts-expect-error: only a handler is a tool
   stet.service({ name: "A", tool: "a", handlers: {} });
 });
+
+compiles("a step's result has the type that JSON gives it back with", async (context) => {
+  type Row = { at: Date; tags: Set<string>; seen?: Date | null; parts: Row[]; name: string };
+  const load = () => ({}) as Row;
+  const row = await context.step("load", load);
+  const streamed = await context.stream("a").run("load", async () => new Date());
+
+  expectTypeOf([row.at, streamed, row.at.slice(0, 4), row.name]).toExtend<string[]>();
+  // @ts-expect-error: it is a text
+  row.at.getTime();
+  // @ts-expect-error: also where it is optional
+  row.seen?.getTime();
+  // @ts-expect-error: and in a list
+  row.parts.map(({ at }) => at.toISOString());
+  // @ts-expect-error: and in a stream's step
+  streamed.getFullYear();
+  // @ts-expect-error: JSON has no sets
+  row.tags.has("a");
+  const serde = {} as restate.Serde<Row>;
+  (await context.step("load", load, { serde })).at.getTime();
+  (await context.step<Row>("load", load, { serde }).orTimeout({ seconds: 1 })).tags.has("a");
+});
+
+compiles("code that only passes a step's result on keeps compiling", async (context) => {
+  const row: { at: Date } = await context.step("load", () => ({ at: new Date() }));
+  const timed = async <T>(action: () => Promise<T>): Promise<T[]> => {
+    const first: T = await context.step("first", action);
+    return [first, await context.step("second", action)];
+  };
+
+  expectTypeOf(await context.step("order", () => ({}) as Order)).toEqualTypeOf<Order>();
+  expectTypeOf(await context.step("parse", () => JSON.parse("1"))).toBeAny();
+  return [new Date(row.at), timed];
+});
