@@ -98,6 +98,22 @@ export const shop = stet.service({
       return replies.map(({ text }) => text);
     },
 
+    investigate: async (context, topics: string[]) => {
+      try {
+        return await context.stoppable(async (context) => {
+          const research = async (topic: string) => {
+            const notes = await context.step("search", () => ask(topic)).orTimeout({ minutes: 2 });
+            return context.objectClient(chat, topic).answer(notes.text);
+          };
+          const answers = await Promise.allSettled(topics.map(research));
+          return context.step("conclude", () => ask(JSON.stringify(answers)));
+        });
+      } catch (error) {
+        if (error instanceof restate.CancelledError) await context.stream("status").append("stopped");
+        throw error;
+      }
+    },
+
     refund: async (context) => {
       const choice = await context.approval({
         title: "Refund order 7?",

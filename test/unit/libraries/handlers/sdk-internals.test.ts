@@ -1,0 +1,31 @@
+// The library uses private parts of the SDK, so it declares only the version that the tests run.
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import * as stet from "#libraries/handlers/index";
+import { SDK_VERSION } from "#libraries/handlers/sdk-internals";
+
+const SDK = "@restatedev/restate-sdk";
+const read = (path: string) =>
+  JSON.parse(readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8"));
+
+const contextWith = (headers: Record<string, string>) =>
+  ({ request: () => ({ headers: new Map(Object.entries(headers)) }), abortAttempt() {} }) as never;
+
+test("the package's peer is the version that is installed here", () => {
+  const declared = read("deploy/packages/library/manifest.json").peerDependencies[SDK];
+  const installed = read(`node_modules/${SDK}/package.json`).version;
+
+  expect([declared, installed]).toEqual([SDK_VERSION, SDK_VERSION]);
+});
+
+test("a context of another shape is refused, with the version to install", () => {
+  expect(() => stet.extend(contextWith({}))).toThrow(
+    `it has no coreVm.do_progress. Install version ${SDK_VERSION}`,
+  );
+});
+
+test("a journal in an unknown order is refused", () => {
+  expect(() => stet.extend(contextWith({ "stet-library-order": "3" }))).toThrow(
+    "needs a newer stet-library: its journal has the order 3",
+  );
+});
