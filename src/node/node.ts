@@ -298,8 +298,7 @@ class StetNode {
     if (formatAllows(cluster.format, "carried-attempts")) {
       await handOver();
       const leftMs = stepsMs && endMs - world.clock.monotonicMs();
-      if (leftMs === undefined) await invoker.windDown();
-      else await invoker.stopping.run(leftMs, async (untilMs) => stop?.serveUntil(untilMs));
+      await invoker.windDown(leftMs, leftMs === undefined ? undefined : stop?.serveUntil);
       invoker.stopping.cutOffSteps();
       await stop?.awaitLastReports(endMs);
     } else {

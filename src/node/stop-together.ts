@@ -68,10 +68,10 @@ export class StopCoordinator {
   }
 
   /** Resolves when no long step of a peer can still make calls to this node, or at `endMs`. */
-  serveUntil(endMs: number): Promise<void> {
+  readonly serveUntil = (endMs: number): Promise<void> => {
     this.phase = "closing";
     return this.awaitPeers(endMs, ["finishing"]);
-  }
+  };
 
   /** Resolves when no steps of the nodes in these phases need this one, or at `endMs`. */
   async awaitPeers(endMs: number, phases: StopPhase[] = ["finishing", "closing"]): Promise<void> {

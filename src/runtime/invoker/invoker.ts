@@ -29,7 +29,7 @@ import { PendingFinalReports } from "./execution/last-reports.ts";
 import { MemoryBudget } from "./execution/memory-budget.ts";
 import { observeAttemptEnd, observeCutOff, observeRecovery } from "./execution/observe-end.ts";
 import { ReplayMemory } from "./execution/replay-memory.ts";
-import { WindDown } from "./execution/wind-down.ts";
+import { type AwaitPeers, WindDown } from "./execution/wind-down.ts";
 import type {
   HandoverToken,
   InvocationAttemptStatus,
@@ -436,8 +436,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (active?.phase === "running") active.isInterrupted = true;
   }
 
-  windDown(timeoutMs = this.#limits.drainTimeoutMs): Promise<void> {
-    return this.stopping.run(timeoutMs);
+  windDown(timeoutMs = this.#limits.drainTimeoutMs, awaitPeers?: AwaitPeers): Promise<void> {
+    return this.stopping.run(timeoutMs, awaitPeers);
   }
 
   statistics(): InvokerStatistics {

@@ -2,7 +2,7 @@ import type { NamedQueue } from "#base/watched-queue";
 import type { DeploymentId, InvocationId, IsScopeKeyDestroyed } from "#core/model/index";
 import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { CarriedStreamsView } from "./execution/carried-streams.ts";
-import type { WindDown } from "./execution/wind-down.ts";
+import type { AwaitPeers, WindDown } from "./execution/wind-down.ts";
 import type {
   HandoverToken,
   InvocationAttemptStatus,
@@ -52,7 +52,7 @@ export interface NodeInvoker extends Invoker {
    * Lets the running steps finish before the node stops, and starts few further attempts. Resolves
    * when their handlers have suspended or ended, or after `timeoutMs`: five seconds by default.
    */
-  windDown(timeoutMs?: number): Promise<void>;
+  windDown(timeoutMs?: number, awaitPeers?: AwaitPeers): Promise<void>;
   /**
    * Returns the invocations that are running or about to run. Omits those whose handler reports
    * that it is waiting, and those that back off.

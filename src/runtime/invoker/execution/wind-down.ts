@@ -17,6 +17,9 @@ const NAME_LENGTH_MAX = 100;
 const SLOW_MS = 1_000;
 const REMEMBERED_MS = 600_000;
 
+/** Resolves when the steps of other nodes need no more short calls of this one, or at `endMs`. */
+export type AwaitPeers = (endMs: number) => Promise<void>;
+
 export type BusyInvocation = Pick<
   ActiveInvocation,
   "invocationId" | "partitionId" | "target" | "lastStartAtMs"
@@ -80,11 +83,8 @@ export class WindDown {
     return this.#options.clock.monotonicMs() > this.#unknownUntilMs;
   }
 
-  /**
-   * Resolves when no step runs any more, or after `timeoutMs`.
-   * @param awaitPeers resolves when the steps of other nodes need no more short calls of this one
-   */
-  async run(timeoutMs: number, awaitPeers?: (endMs: number) => Promise<void>): Promise<void> {
+  /** Resolves when no step runs any more, or after `timeoutMs`. */
+  async run(timeoutMs: number, awaitPeers?: AwaitPeers): Promise<void> {
     const endMs = this.#options.clock.monotonicMs() + timeoutMs;
     this.#unknownUntilMs = endMs - timeoutMs / 2;
     for (const active of this.#options.invocations()) if (active.stream) this.noteDuration(active);

@@ -206,7 +206,7 @@ describe("before a stop", () => {
     node.pass(3_600_000);
     const { length } = node.streams;
 
-    void node.invoker.stopping.run(55_000, () => new Promise(() => undefined));
+    void node.invoker.windDown(55_000, () => new Promise(() => undefined));
     node.pass(afterMs);
     node.invoke();
 
