@@ -33,13 +33,18 @@ export class Bursts {
   /**
    * Starts the work that is under way when the event strikes, and resolves when it is.
    *
-   * @param isEverywhere starts a step of 40 s in each partition, for each way to reach a worker
+   * @param isEverywhere starts steps of 40 s in each partition, for each way to reach a worker
    */
   async long(isEverywhere: boolean): Promise<void> {
     const jobs: string[] = [];
+    const { ledger, hasHeartbeats } = this.#client.site;
     const job = (user: users.User): Promise<void> => {
       jobs.push(user.name);
       return users.job(user, 40);
+    };
+    const render = (user: users.User): Promise<void> => {
+      jobs.push(user.name);
+      return users.render(user);
     };
     this.#start("job40", [balanced], 6, job);
     this.#start("retry", ALL, 1, (user) => users.job(user, 0.2, 2));
@@ -47,11 +52,12 @@ export class Bursts {
       const tenant = keyIn(partition, PARTITIONS, `${this.#label}-long`);
       const handler = partition % 2 === 0 ? "payByPolicy" : "payByStep";
       this.#startExactly("pay", [balanced], 1, (user) => users.pay({ ...user, tenant }, handler));
-      if (isEverywhere)
-        this.#startExactly("job40", WITH_JOBS, 1, (user) => job({ ...user, tenant }));
+      if (!isEverywhere) continue;
+      this.#startExactly("job40", WITH_JOBS, 1, (user) => job({ ...user, tenant }));
+      if (hasHeartbeats)
+        this.#startExactly("render", WITH_JOBS, 1, (user) => render({ ...user, tenant }));
     }
-    const { ledger } = this.#client.site;
-    const isAtWork = (call: string) => ledger.runsOf(call).some(({ step }) => step === "work");
+    const isAtWork = (call: string) => ledger.runsOf(call).some(({ step }) => step !== "prepare");
     await poll(() => !jobs.every(isAtWork) && "not all jobs run", { timeoutMs: START_MS_MAX });
   }
 

@@ -21,6 +21,8 @@ export interface Installation {
   readonly pythonCommand: string;
   /** False for a release before the role `end-user`, whose day has no tokens. */
   readonly hasEndUsers: boolean;
+  /** False for a release whose library has no `heartbeat`. */
+  readonly hasHeartbeats: boolean;
   readonly probes: { readonly startup: Probe; readonly readiness: Probe };
 }
 
@@ -49,8 +51,11 @@ export function install(checkout: string, folder: string): Installation {
   };
   const pythonCommand = readPythonCommand(checkout);
   const hasEndUsers = checkout === REPOSITORY || listsEndUsers(build);
+  const hasHeartbeats =
+    checkout === REPOSITORY ||
+    readFileSync(join(checkout, "docs/library.md")).includes("heartbeat");
   const probes = readProbes(checkout);
-  return { build, app, pythonEnvironment, pythonCommand, hasEndUsers, probes };
+  return { build, app, pythonEnvironment, pythonCommand, hasEndUsers, hasHeartbeats, probes };
 }
 
 function listsEndUsers(build: string): boolean {

@@ -84,6 +84,10 @@ export class Site {
     return site;
   }
 
+  get hasHeartbeats(): boolean {
+    return this.isStet && this.#installation.hasHeartbeats;
+  }
+
   get isStet(): boolean {
     return this.cluster.target === "stet";
   }

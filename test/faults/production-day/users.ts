@@ -65,6 +65,13 @@ export function job(user: User, seconds: number, failures = 0): Promise<void> {
   );
 }
 
+/** Runs a step of 40 s that sends heartbeats, and would time out without them. */
+export function render(user: User): Promise<void> {
+  return user.client.track(user.name, ["render", "publish"], async () =>
+    same(await invoke(user, "Studio/render", { seconds: 40 }), user.name),
+  );
+}
+
 /** Pays at a bank that refuses. The call has to fail after its last attempt. */
 export function pay(user: User, handler: "payByPolicy" | "payByStep"): Promise<void> {
   const { client, name } = user;

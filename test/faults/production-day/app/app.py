@@ -22,6 +22,9 @@ model = stet.limit(
 )
 shop = restate.Service(f"{PREFIX}Shop")
 assistant = stet.Service(f"{PREFIX}Assistant")
+studio = restate.Service(
+    f"{PREFIX}Studio", inactivity_timeout=timedelta(seconds=5), abort_timeout=timedelta(seconds=10)
+)
 
 
 async def step(
@@ -85,4 +88,19 @@ async def refund(context: stet.Context, request: dict[str, Any]) -> str | None:
     return choice
 
 
-app = restate.app([shop, assistant])
+@studio.handler()
+async def render(context: restate.Context, request: dict) -> str:
+    async def draw() -> None:
+        for _ in range(request["seconds"]):
+            await asyncio.sleep(1)
+            stet.heartbeat()
+
+    async def work() -> None:
+        await counted(context, request["call"], "render", draw)
+
+    await stet.extend(context).step("render", work)
+    await step(context, request["call"], "publish")
+    return request["call"]
+
+
+app = restate.app([shop, assistant, studio])

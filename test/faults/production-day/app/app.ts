@@ -155,7 +155,25 @@ const assistant = stet.service({
   },
 });
 
-const endpoint = { services: [shop, chat, counter, contract, assistant], logger: () => {} };
+const studio = stet.service({
+  name: `${PREFIX}Studio`,
+  options: { inactivityTimeout: { seconds: 5 }, abortTimeout: { seconds: 10 } },
+  handlers: {
+    /** Only its heartbeats keep the step from timing out after 20 s. */
+    render: async (context, { call, seconds }: Input<{ seconds: number }>) => {
+      await context.step("render", ({ heartbeat }) =>
+        counted(context, call, "render", async () => {
+          for (let second = 0; second < seconds; second++) await sleep(1_000).then(heartbeat);
+        }),
+      );
+      await step(context, call, "publish");
+      return call;
+    },
+  },
+});
+
+const services = [shop, chat, counter, contract, assistant, studio];
+const endpoint = { services, logger: () => {} };
 if (PROTOCOL === "grpc") {
   const { createEndpointHandler } = await import("@restatedev/restate-sdk/fetch");
   const { serveGrpc } = await import("stet/endpoint");
