@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import type { InvocationId } from "#core/model/index";
-import { DEPLOYMENT, type FakeStream, OBJECT, OTHER_DEPLOYMENT } from "../fake-node.ts";
+import { DEPLOYMENT, type FakeStream, OBJECT, OTHER_DEPLOYMENT, SERVICE } from "../fake-node.ts";
 import { kindsOf, startOf } from "../observations.ts";
 import { answer, Outage } from "../outage.ts";
 
@@ -144,6 +144,31 @@ test("after a registration, a probe that succeeds elsewhere starts the others", 
   node.pass(0);
 
   expect(outage.take().length).toBeGreaterThan(100);
+});
+
+test("the failing probes of pinned calls do not stop the others' way to a newer deployment", () => {
+  const outage = new Outage(0);
+  const { node } = outage;
+  const pinned = { pinnedDeploymentId: DEPLOYMENT, pinnedProtocolVersion: 6 };
+  const old = Array.from({ length: 50 }, () => node.invoke(SERVICE, pinned));
+  for (const invocationId of old)
+    node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE, pinnedId: DEPLOYMENT });
+  for (let count = 0; count < 300; count++) node.invoke();
+  outage.stayDown(1_050);
+  node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
+  node.schema.latest = OTHER_DEPLOYMENT;
+  const isOld = ({ request }: FakeStream) =>
+    request.headers.some(([, value]) => old.includes(value as InvocationId));
+
+  // The old deployment refuses a probe whenever the new one has some calls to answer.
+  for (let round = 0; round < 4; round++) {
+    node.pass(1_000);
+    const streams = outage.take();
+    for (const stream of streams.filter(isOld)) outage.fail(stream);
+    for (const stream of streams.filter((each) => !isOld(each))) answer(stream);
+  }
+
+  expect(node.invoker.statistics().invocations).toBe(old.length);
 });
 
 test("a retry that an operator asks for is made", () => {

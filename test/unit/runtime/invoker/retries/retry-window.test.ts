@@ -1,7 +1,9 @@
 // Method: an invoker with a hand-driven clock. After an outage, its deployment sends each response
 // head only with the result.
+import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import type { FakeStream } from "../fake-node.ts";
+import { parseRetryRange } from "#core/model/index";
+import { DEPLOYMENT, FakeNode, type FakeStream, SERVICE } from "../fake-node.ts";
 import { answer, Outage } from "../outage.ts";
 
 const STEP_MS = 50;
@@ -62,4 +64,40 @@ test("a deployment that fails every second call gets no more of them at once", (
   const { started, openMax } = recover(3_000, 5_000, () => 500, respond);
   expect(started).toBeGreaterThan(4 * INITIAL);
   expect(openMax).toBeLessThan(3 * INITIAL);
+});
+
+test("slow stored calls that ask their limit start gradually too, and keep starting", async () => {
+  const node = new FakeNode();
+  const range = parseRetryRange(`down/${DEPLOYMENT}/${SERVICE.service}`);
+  // The partition renews retries and grants their limits, each a little later.
+  let applies: (() => void)[] = [];
+  const renew = (count: number) =>
+    new Promise<boolean>((resolve) => {
+      applies.push(() => {
+        for (let index = 0; index < count; index++) node.invoke();
+        resolve(true);
+      });
+    });
+  node.handOver = (invocationId, token) => {
+    const renewal = { renewedFrom: range.name, mustAsk: true };
+    node.invoker.invoke(node, { invocationId, token, target: SERVICE, ...renewal });
+  };
+  const rows = { range, count: 6_000, nextMs: 0, pageMax: 256 };
+  node.invoker.retries.offer({ ...rows, renew, renewDestroyed: async () => undefined });
+  const startedBy = new Map<number, number>();
+  for (let nowMs = 0; nowMs <= 3_000; nowMs += STEP_MS) {
+    const due = applies;
+    applies = node.reports.splice(0).map(({ id, token, events: [ask] }) => () => {
+      if (ask?.kind !== "ask-limits") return;
+      const grant = { index: 2, atMs: node.nowMs, owesReport: false, backOffOn: [] };
+      node.invoker.grantLimits(id, token, { ...grant, askNumber: ask.number });
+    });
+    for (const apply of due) apply();
+    await setImmediate();
+    node.pass(STEP_MS);
+    startedBy.set(nowMs, node.streams.length);
+  }
+
+  expect(startedBy.get(1_000)).toBeLessThan(1_500);
+  expect(startedBy.get(3_000)).toBeGreaterThan(3_000);
 });
