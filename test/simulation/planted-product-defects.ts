@@ -138,4 +138,28 @@ export const PRODUCT_DEFECTS: readonly PlantedDefect[] = [
     from: "if (!isOwn(found)) refuse();",
     to: "",
   },
+  {
+    name: "product: a sign of life is confirmed, and extends no timeout",
+    file: "src/runtime/invoker/execution/signs-of-life.ts",
+    from: 'isOwn ? stream.noteSignOfLife() : "ended"',
+    to: 'isOwn ? "running" : "ended"',
+  },
+  {
+    name: "product: a sign of life by an append is dropped",
+    file: "src/runtime/invoker/execution/signs-of-life.ts",
+    from: "ageMs * DRIFT >= sign.draftAgeMs",
+    to: "false",
+  },
+  {
+    name: "product: a sign of life does not reach another node",
+    file: "src/runtime/streams/attempt-finder.ts",
+    from: "node !== self && all.length > 0",
+    to: "false",
+  },
+  {
+    name: "product: a sign of life ends the timeouts for good",
+    file: "src/runtime/invoker/execution/attempt-stream.ts",
+    from: "this.#unusedInactivityMs = this.#inactivityTimeoutMs;\n    this.#isOverdue = false;",
+    to: "this.#environment.deadlines.cancel(this);",
+  },
 ];

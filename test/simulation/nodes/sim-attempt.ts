@@ -107,6 +107,16 @@ export class SimAttempt implements HandlerRunner {
     return this.#connection.request.path;
   }
 
+  get headers(): readonly (readonly [name: string, value: string])[] {
+    const { staticHeaders = [], headers } = this.#connection.request;
+    return [...staticHeaders, ...headers];
+  }
+
+  /** The attempt has ended, or its handler has noticed that the connection is gone. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
   onBytes(bytes: Uint8Array): void {
     this.#frames.push(bytes);
     for (let frame = this.#frames.next(); frame !== undefined; frame = this.#frames.next()) {

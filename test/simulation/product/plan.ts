@@ -19,6 +19,7 @@ export interface Rule {
 }
 
 type Metadata = Readonly<Record<string, string>>;
+type Entry = { readonly metadata: Metadata; readonly options: object };
 
 /** No run spends it; it shows what each tenant has been charged. */
 export const CREDITS = "1000000000000credits/1mo";
@@ -41,8 +42,8 @@ export class Plan {
   /** The calls that arrive at one moment, when all others have ended. */
   readonly burst: Job[] = [];
   readonly rules = new Map<string, Rule>();
-  /** The metadata of each service, and of its handlers by their names. */
-  readonly #services = new Map<string, { metadata: Metadata; handlers: Map<string, Metadata> }>();
+  /** The metadata of each service, and the entries of its handlers by their names. */
+  readonly #services = new Map<string, { metadata: Metadata; handlers: Map<string, Entry> }>();
   readonly #random: SimRandom;
   readonly #retryMs: number;
 
@@ -120,9 +121,10 @@ export class Plan {
     this.addHandler(service, handler, Object.assign({}, ...job.metadata.values()));
   }
 
-  addHandler(service: string, handler: string, metadata: Metadata = {}): void {
+  /** @param options further fields of the handler in the manifest */
+  addHandler(service: string, handler: string, metadata: Metadata = {}, options = {}): void {
     const found = this.#services.get(service) ?? { metadata: {}, handlers: new Map() };
-    found.handlers.set(handler, metadata);
+    found.handlers.set(handler, { metadata, options });
     this.#services.set(service, found);
   }
 
@@ -134,8 +136,8 @@ export class Plan {
   get services() {
     return Array.from(this.#services, ([name, { metadata, handlers }]) => ({
       ...{ name, metadata, ty: name === "Carts" ? "VIRTUAL_OBJECT" : "SERVICE" },
-      handlers: Array.from(handlers, ([handler, own]) => ({
-        ...{ name: handler, metadata: own },
+      handlers: Array.from(handlers, ([handler, { metadata: own, options }]) => ({
+        ...{ name: handler, metadata: own, ...options },
         ...("stet.tool.once" in own && {
           metadata: { ...own, "stet.tool": `${name}_${handler}` },
           input: { contentType: "application/json", jsonSchema: { type: ["object", "array"] } },

@@ -9,6 +9,7 @@ import { LIBRARY } from "./library.ts";
 import { LIMIT_FEATURES } from "./limits.ts";
 import { LOAD_FEATURES } from "./loads.ts";
 import { LONG_JOURNALS } from "./long-journals.ts";
+import { LONG_STEPS } from "./long-steps.ts";
 import { OPERATOR_FEATURES } from "./operators.ts";
 import { REFUSALS } from "./refusals.ts";
 import { RELEASE_FEATURES } from "./releases.ts";
@@ -39,6 +40,7 @@ export const FEATURES: readonly Feature[] = [
   ...RELEASE_FEATURES,
   ...LOAD_FEATURES,
   LONG_JOURNALS,
+  LONG_STEPS,
   DRAFTS,
   SIZES,
   // These only have probes, whose handlers and limits are their own.
