@@ -81,9 +81,14 @@ async def refund(context: stet.Context, request: dict[str, Any]) -> str | None:
         link = approval.links["Approve"]
         await counted(context, request["call"], "mail", lambda: asyncio.sleep(0, link))
 
-    choice = await context.approval(
+    async def check() -> None:
+        await context.sleep(timedelta(milliseconds=100))
+        await step(context, request["call"], "check")
+
+    approval = context.approval(
         "Refund the order?", ["Approve", "Decline"], timeout=timedelta(days=1), send=mail
     )
+    choice, _ = await asyncio.gather(approval, check())
     await step(context, request["call"], "refund")
     return choice
 

@@ -143,12 +143,14 @@ const assistant = stet.service({
       return call;
     },
     refund: async (context, { call }: Input<object>) => {
-      const choice = await context.approval({
+      const approval = context.approval({
         title: "Refund the order?",
         choices: ["Approve", "Decline"],
         timeout: { days: 1 },
         send: ({ links }) => counted(context, call, "mail", async () => links.Approve),
       });
+      const check = () => context.sleep(100).then(() => step(context, call, "check", 1));
+      const [choice] = await Promise.all([approval, check()]);
       await step(context, call, "refund");
       return choice;
     },

@@ -52,11 +52,14 @@ const agent = stet.object({
         context
           .stream(`${part}-${context.key}`)
           .run(part, (draft) => outside.ask(name, part, draft), options);
-      const steps = await Promise.allSettled([
-        write("answer", paid),
-        write("summary", counted),
-        context.step("rating", (run) => outside.ask(name, "rating", run), counted),
-      ]);
+      const rate = async (inner: typeof context) => {
+        await Promise.all([inner.sleep(50), inner.get("history")]);
+        const rating = inner.step("rating", (run) => outside.ask(name, "rating", run), counted);
+        return rating.orTimeout({ days: 300 });
+      };
+      const steps = await context.stoppable((inner) =>
+        Promise.allSettled([write("answer", paid), write("summary", counted), rate(inner)]),
+      );
       const replies = steps.map((step) => {
         if (step.status === "fulfilled") return step.value;
         if (step.reason instanceof stet.LimitError) return null;
