@@ -297,7 +297,8 @@ class StetNode {
     const handOver = () => cluster.drainLeadership(configuration.raft.drainTimeoutMs);
     if (formatAllows(cluster.format, "carried-attempts")) {
       await handOver();
-      await invoker.windDown(stepsMs && endMs - world.clock.monotonicMs());
+      const leftMs = stepsMs && endMs - world.clock.monotonicMs();
+      await invoker.windDown(leftMs, leftMs === undefined ? undefined : stop?.serveUntil);
       invoker.stopping.cutOffSteps();
       await stop?.awaitLastReports(endMs);
     } else {

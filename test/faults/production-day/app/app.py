@@ -22,6 +22,9 @@ model = stet.limit(
 )
 shop = restate.Service(f"{PREFIX}Shop")
 assistant = stet.Service(f"{PREFIX}Assistant")
+studio = restate.Service(
+    f"{PREFIX}Studio", inactivity_timeout=timedelta(seconds=5), abort_timeout=timedelta(seconds=10)
+)
 
 
 async def step(
@@ -78,11 +81,31 @@ async def refund(context: stet.Context, request: dict[str, Any]) -> str | None:
         link = approval.links["Approve"]
         await counted(context, request["call"], "mail", lambda: asyncio.sleep(0, link))
 
-    choice = await context.approval(
+    async def check() -> None:
+        await context.sleep(timedelta(milliseconds=100))
+        await step(context, request["call"], "check")
+
+    approval = context.approval(
         "Refund the order?", ["Approve", "Decline"], timeout=timedelta(days=1), send=mail
     )
+    choice, _ = await asyncio.gather(approval, check())
     await step(context, request["call"], "refund")
     return choice
 
 
-app = restate.app([shop, assistant])
+@studio.handler()
+async def render(context: restate.Context, request: dict) -> str:
+    async def draw() -> None:
+        for _ in range(request["seconds"]):
+            await asyncio.sleep(1)
+            stet.heartbeat()
+
+    async def work() -> None:
+        await counted(context, request["call"], "render", draw)
+
+    await stet.extend(context).step("render", work)
+    await step(context, request["call"], "publish")
+    return request["call"]
+
+
+app = restate.app([shop, assistant, studio])
