@@ -6,6 +6,7 @@ import { findFreePorts } from "#fixtures/free-ports";
 import type { NodeProcess } from "#fixtures/node-process";
 import { HandlerProcess, type Language, type Mode } from "./handler-process.ts";
 import { judge, printEntry } from "./judge.ts";
+import { KNOWN_PROGRAMS } from "./known-programs.ts";
 import { Ledger } from "./ledger.ts";
 import { generateProgram, printProgram } from "./program.ts";
 
@@ -122,7 +123,7 @@ class Campaign {
   async #run(handlers: HandlerProcess, seed: number, onKillPoint?: () => boolean): Promise<void> {
     const { node, language, onVerdict } = this.#options;
     const [mode, isOldOrder = false] = wayOf(seed);
-    const program = generateProgram(seed);
+    const program = KNOWN_PROGRAMS[Math.floor(seed / WAYS.length)] ?? generateProgram(seed);
     const canHold = !isOldOrder && (mode === "Streaming" || mode === "Killed");
     const ledger = new Ledger({ node, program, isOldOrder, canHold, onKillPoint });
     const service = `${language}${mode}${isOldOrder ? "Old" : ""}`;
