@@ -95,7 +95,8 @@ export class Rounds implements LoopOwner {
 
   /** Stops a task that has started, unless it ends within this time. */
   limit(task: Task, duration: Duration | number): void {
-    if (task.outcome !== undefined || task.isReported) return;
+    // After the handler's end no step begins, so none gets a deadline.
+    if (task.outcome !== undefined || task.isReported || this.#onQuiet !== undefined) return;
     const deadline = this.#context.sleep(duration) as unknown as Awaitable;
     task.deadlines.push(deadline);
     // A cancellation rejects the sleep, and reaches the task by itself.
