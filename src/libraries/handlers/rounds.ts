@@ -199,19 +199,20 @@ export class Rounds implements LoopOwner {
 
   /**
    * Waits for the steps that have lost a race within their round, since those always finish, and
-   * for the cancelled ones that still clean up. All else stops with the attempt.
+   * for the cancelled ones that still clean up. Those may need the permits of the other steps, which
+   * therefore stop and clean up meanwhile. All else stops with the attempt.
    */
   #finishSteps(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onQuiet = resolve;
-    for (const task of this.#waiting) {
-      const { isStep, isReported, isCancelled, round } = task;
-      if (isStep && !isReported && (isCancelled || round?.hasReported === true)) continue;
-      this.#waiting.delete(task);
-    }
-    const kept = [...this.#waiting].flatMap(({ awaited, deadlines }) => [awaited, ...deadlines]);
-    this.loop.keep(new Set(kept));
-    if (kept.length === 0) resolve();
+    const finishes = ({ isStep, isReported, isCancelled, round }: Task) =>
+      isStep && !isReported && (isCancelled || round?.hasReported === true);
+    const hasToWait = this.#waiting.values().some(finishes);
+    for (const task of this.#waiting) if (!hasToWait || !task.isStep) this.#waiting.delete(task);
+    const steps = [...this.#waiting];
+    this.loop.keep(new Set(steps.flatMap(({ awaited, deadlines }) => [awaited, ...deadlines])));
+    for (const task of steps.filter((each) => !finishes(each))) this.#timeOut(task);
+    if (!hasToWait) resolve();
     return promise;
   }
 }
