@@ -253,18 +253,25 @@ class Rounds:
     def _finish_steps(self) -> asyncio.Future[None]:
         """Waits for the steps that have lost a race within their round, since those always finish.
 
-        It also waits for the cancelled ones that still clean up. All else stops with the attempt.
+        It also waits for the cancelled ones that still clean up. Those may need the permits of the
+        other steps, which therefore stop and clean up meanwhile. All else stops with the attempt.
         """
         self._quiet = asyncio.Future()
-        self._active = {
-            task: None
-            for task in self._active
-            if task.name is not None and not (task.is_reported or task.result.cancelled())
-            if task.is_cancelled or task.round.has_reported
+        steps = [task for task in self._active if task.name is not None]
+        unreported = [task for task in steps if not task.is_reported]
+        finishing = {
+            task
+            for task in unreported
+            if not task.result.cancelled() and (task.is_cancelled or task.round.has_reported)
         }
+        self._active = dict.fromkeys(steps if finishing else [])
         self.loop.keep({wait for task in self._active for wait in (task.wait, task.deadline)})
-        if not self._active:
+        if not finishing:
             self._quiet.set_result(None)
+            return self._quiet
+        for task in unreported:
+            if task not in finishing:
+                self._abandon(task, AbandonedError("The handler has ended", 409))
         return self._quiet
 
 
