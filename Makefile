@@ -200,6 +200,8 @@ connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL en
 integration-all: setup python-tools ## integration and connectors in one run, which takes less time than both
 	@INTEGRATION=all $(VITEST) --project 'integration*' $(ARGS)
 
+parallel: setup python-tools test/integration/parallel/run.ts ## random programs of parallel work in the library's handlers, with new seeds: make parallel ARGS="--language Python"
+
 ##@ Compatibility: the original server, SDKs and standards
 
 conformance: setup $(ORACLE) test/compat/conformance/run.ts ## the same suite against the original server and against Stet

@@ -5,7 +5,7 @@ import type { JournalView } from "#core/api-types/views";
 import { findFreePorts } from "#fixtures/free-ports";
 import type { NodeProcess } from "#fixtures/node-process";
 import { HandlerProcess, type Language, type Mode } from "./handler-process.ts";
-import { judge, printEntry } from "./judge.ts";
+import { judge } from "./judge.ts";
 import { KNOWN_PROGRAMS } from "./known-programs.ts";
 import { Ledger } from "./ledger.ts";
 import { generateProgram, printProgram } from "./program.ts";
@@ -44,10 +44,6 @@ export interface Verdict {
   readonly ledger: Ledger;
   /** Has the seed, the faults and the program. */
   readonly description: string;
-}
-
-export function printHistory({ ledger }: Verdict): string {
-  return ledger.entries.map(printEntry).join("\n");
 }
 
 export async function runCampaign(options: CampaignOptions): Promise<Verdict[]> {

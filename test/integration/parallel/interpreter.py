@@ -318,7 +318,14 @@ def app_of(mode: str) -> Any:
     return restate.app(services, "request_response" if mode == "RequestResponse" else "bidi")
 
 
+def log_problem(loop: asyncio.AbstractEventLoop, problem: dict[str, Any]) -> None:
+    """The losers of races fail unseen. Python 3.11 may raise a SystemError when it logs those."""
+    if "never retrieved" not in problem["message"]:
+        loop.default_exception_handler(problem)
+
+
 async def main() -> None:
+    asyncio.get_running_loop().set_exception_handler(log_problem)
     apps = {mode: app_of(mode) for mode in MODES}
 
     async def route(scope: Any, receive: Any, send: Any) -> None:

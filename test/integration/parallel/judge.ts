@@ -32,9 +32,26 @@ export function judge(history: History): string[] {
   ];
 }
 
-export function printEntry(entry: Entry): string {
-  const { attempt = "", type, ticket: _, link: __, ...others } = entry as Record<string, unknown>;
-  return [`${attempt}`.padEnd(8), type, ...Object.values(others)].join(" ");
+/** Leaves out what a replay repeats in the same order. */
+export function printHistory({ entries }: History): string {
+  const first: string[] = [];
+  const counts = new Map<string, number>();
+  const lines = entries.flatMap((entry) => {
+    const [attempt, text] = ["attempt" in entry ? entry.attempt : "", printEntry(entry)];
+    if (entry.type === "begin" || entry.type === "end") {
+      const index = counts.get(attempt) ?? 0;
+      counts.set(attempt, index + 1);
+      if (first[index] === text) return [];
+      first[index] ??= text;
+    }
+    return `${attempt.padEnd(8)} ${text}`;
+  });
+  return lines.join("\n");
+}
+
+function printEntry(entry: Entry): string {
+  const { attempt: _, type, ticket: __, link: ___, ...others } = entry as Record<string, unknown>;
+  return [type, ...Object.values(others)].join(" ");
 }
 
 /** Returns what each attempt has begun and seen, up to the end of its program. */
@@ -67,10 +84,9 @@ function* checkActions({ program, entries }: History): Generator<string> {
 
 /** A kill may end a replay early, so each attempt is compared with the longest before it. */
 function* checkReplays(attempts: readonly Move[][]): Generator<string> {
-  const print = (move: Move) => printEntry({ ...move, attempt: "" }).trim();
   let longest: string[] = [];
   for (const moves of attempts) {
-    const seen = moves.map(print);
+    const seen = moves.map(printEntry);
     const at = seen.findIndex((move, index) => move !== (longest[index] ?? move));
     if (at >= 0) yield `order: ${moves[0]?.attempt} has "${seen[at]}" instead of "${longest[at]}"`;
     if (seen.length > longest.length) longest = seen;

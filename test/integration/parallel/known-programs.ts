@@ -1,4 +1,4 @@
-/** The smallest programs for faults that the loops have had. The first seeds run them in each mode. */
+/** Small programs for cases that random ones seldom reach. The first seeds run them in each mode. */
 import type { Part, Program } from "./program.ts";
 
 type Options = Partial<Omit<Part, "kind" | "children">>;

@@ -3,8 +3,9 @@ import process from "node:process";
 import { NodeProcess } from "#fixtures/node-process";
 import { wholeNumber } from "#fixtures/usage-error";
 import { oneOf, print, readCommand, runMain, SEED_OPTION } from "../../faults/command.ts";
-import { printHistory, runCampaign, type Verdict } from "./campaign.ts";
+import { runCampaign, type Verdict } from "./campaign.ts";
 import { LANGUAGES } from "./handler-process.ts";
+import { printHistory } from "./judge.ts";
 
 const HELP = `Usage: node test/integration/parallel/run.ts [options]
 
@@ -54,7 +55,7 @@ async function main(): Promise<number> {
 function conclude(verdicts: readonly Verdict[]): number {
   const wrong = verdicts.filter(({ faults }) => faults.length > 0);
   wrong.sort((one, other) => one.ledger.entries.length - other.ledger.entries.length);
-  for (const each of wrong.slice(0, SHOWN_MAX)) print(`\n${each.description}\n${printHistory(each)}`);
+  for (const each of wrong.slice(0, SHOWN_MAX)) print(`\n${each.description}\n${printHistory(each.ledger)}`);
   const rules = wrong.flatMap(({ faults }) => [...new Set(faults.map((it) => it.split(":")[0]))]);
   for (const [rule, calls] of Map.groupBy(rules, (it) => it)) print(`${rule}: ${calls.length} calls`);
   print(`${wrong.length} of ${verdicts.length} calls were wrong`);
