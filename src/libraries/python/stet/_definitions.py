@@ -1,5 +1,6 @@
 """Defines services, objects and workflows of the SDK from typed options."""
 
+import contextlib
 import functools
 import inspect
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
@@ -36,7 +37,7 @@ from ._readable import require_readable
 from ._rounds import ORDER, ORDER_METADATA
 from ._schema import json_schema
 from ._sdk_internals import require_known_sdk
-from ._serde import PayloadSerde
+from ._serde import PayloadSerde, checked_json
 from ._state import Field
 
 _Result = Awaitable[object]
@@ -80,6 +81,14 @@ class _WrongInput:
 
 class _InputSerde(PayloadSerde[object]):
     """Passes a wrong input on to the handler's wrapper, since the SDK would answer it with 500."""
+
+    def serialize(self, obj: object) -> bytes:
+        """A model whose usual JSON the handler would refuse is sent in a form that it accepts."""
+        payload = super().serialize(obj)
+        if isinstance(self.deserialize(payload), _WrongInput):
+            with contextlib.suppress(TypeError):
+                return super().serialize(checked_json(self._hint, obj, self._owner))
+        return payload
 
     def deserialize(self, buf: bytes) -> object:
         try:

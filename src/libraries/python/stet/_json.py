@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import enum
+import functools
 import json
 import typing
 from collections.abc import Mapping
@@ -11,21 +12,22 @@ from decimal import Decimal
 from typing import Any
 from uuid import UUID
 
-from . import _hints
+from . import _hints, _models
 from ._readable import TAG_REMEDY
 
 
-def encode(value: object) -> bytes:
+def encode(value: object, form: _models.Form = _models.USUAL) -> bytes:
     """Returns compact JSON, as the library for TypeScript writes it."""
+    simplify = functools.partial(_simplify, form=form)
     text = json.dumps(
-        value, default=_simplify, separators=(",", ":"), ensure_ascii=False, allow_nan=False
+        value, default=simplify, separators=(",", ":"), ensure_ascii=False, allow_nan=False
     )
     # Half of a surrogate pair has no UTF-8 form. Its escape is the same in Python and in JSON.
     return text.encode(errors="backslashreplace")
 
 
-def to_json(value: object) -> Any:
-    return json.loads(encode(value))
+def to_json(value: object, form: _models.Form = _models.USUAL) -> Any:
+    return json.loads(encode(value, form))
 
 
 def present(**members: object) -> dict[str, object]:
@@ -33,9 +35,9 @@ def present(**members: object) -> dict[str, object]:
     return {name: value for name, value in members.items() if value is not None}
 
 
-def _simplify(value: Any) -> object:
+def _simplify(value: Any, form: _models.Form = _models.USUAL) -> object:
     if _hints.is_model(type(value)):
-        return value.model_dump(mode="json", by_alias=True)
+        return _models.write(value, form)
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     if isinstance(value, enum.Enum):
@@ -49,16 +51,19 @@ def _simplify(value: Any) -> object:
     raise TypeError(f"A value of the type {type(value).__name__} cannot be written as JSON")
 
 
-def read(hint: Any, data: object, path: str = "$") -> Any:
+def read(hint: Any, data: object, path: str = "$", is_trusted: bool = False) -> Any:
     """Converts parsed JSON to a type. Raises a `ValueError` with the path of what does not fit.
 
     The order of a union's members does not matter. If several fit, the one wins that would write
     this JSON. If that leaves different values, the JSON is refused.
+
+    Args:
+        is_trusted: True for the result of a step, which only the library can have written.
     """
     values, problems = [], []
     for each in _candidates(_hints.alternatives(hint), data):
         try:
-            values.append(_read_one(each, data, path))
+            values.append(_read_one(each, data, path, is_trusted))
         except ValueError as error:
             problems.append(str(error))
     if not values:
@@ -106,7 +111,7 @@ def _is_tag(hint: Any) -> bool:
     return typing.get_origin(hint) is typing.Literal and len(_hints.choices_of(hint)) == 1
 
 
-def _read_one(hint: Any, data: Any, path: str) -> object:
+def _read_one(hint: Any, data: Any, path: str, is_trusted: bool) -> object:
     match _hints.kind_of(hint):
         case "any":
             return data
@@ -124,19 +129,23 @@ def _read_one(hint: Any, data: Any, path: str) -> object:
             raise ValueError(f"{path} must be one of {encode(_hints.choices_of(hint)).decode()}")
         case "list" if isinstance(data, list):
             item = _hints.item_of(hint)
-            items = [read(item, each, f"{path}[{index}]") for index, each in enumerate(data)]
+            items = [
+                read(item, each, f"{path}[{index}]", is_trusted) for index, each in enumerate(data)
+            ]
             return tuple(items) if typing.get_origin(hint) is tuple else items
         case "map" if isinstance(data, dict):
             item = _hints.item_of(hint)
-            return {name: read(item, each, f"{path}.{name}") for name, each in data.items()}
+            return {
+                name: read(item, each, f"{path}.{name}", is_trusted) for name, each in data.items()
+            }
         case "record" if _hints.is_model(hint):
-            return hint.model_validate_json(encode(data))
+            return _models.read(hint, data, is_trusted)
         case "record" if isinstance(data, dict):
-            return _read_record(hint, data, path)
+            return _read_record(hint, data, path, is_trusted)
     raise ValueError(f"{path} must have the type {getattr(hint, '__name__', hint)}")
 
 
-def _read_record(hint: Any, data: Mapping[str, object], path: str) -> object:
+def _read_record(hint: Any, data: Mapping[str, object], path: str, is_trusted: bool) -> object:
     """Ignores unknown members, so that old code can read what newer code has written."""
     members = _hints.members_of(hint)
     names, required = list(members), _hints.required_of(hint)
@@ -145,4 +154,5 @@ def _read_record(hint: Any, data: Mapping[str, object], path: str) -> object:
     for name in names:
         if name in required and name not in data:
             raise ValueError(f"{path}.{name} is missing")
-    return hint(**{it: read(members[it], data[it], f"{path}.{it}") for it in names if it in data})
+    given = [name for name in names if name in data]
+    return hint(**{it: read(members[it], data[it], f"{path}.{it}", is_trusted) for it in given})

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple, TypeVar
 
 from restate.serde import Serde
 
-from . import _hints
+from . import _hints, _models
 from ._json import encode, read, to_json
 
 T = TypeVar("T")
@@ -27,15 +27,19 @@ class _Change(NamedTuple):
         return f"{self.path} has the type {before}, and would be read back as {after}. {remedy}"
 
 
-def checked_json(hint: object, value: object, owner: str) -> Any:
+def checked_json(hint: object, value: object, owner: str, is_trusted: bool = False) -> Any:
     """Returns a value as parsed JSON. Raises a `TypeError` unless `read` would restore it."""
-    try:
-        data = to_json(value)
-        for change in _changes(value, read(hint, data), "$"):
-            raise ValueError(change)
-    except (TypeError, ValueError) as error:
-        raise TypeError(f"{owner} cannot be recorded: {error}") from error
-    return data
+    problems = []
+    for form in (*_models.FORMS, _models.UNCHECKED) if is_trusted else _models.FORMS:
+        try:
+            data = to_json(value, form)
+            for change in _changes(value, read(hint, data, is_trusted=is_trusted), "$"):
+                raise ValueError(change)
+        except (TypeError, ValueError) as error:
+            problems.append(error)
+        else:
+            return data
+    raise TypeError(f"{owner} cannot be recorded: {problems[0]}") from problems[0]
 
 
 def _changes(written: Any, back: Any, path: str) -> Iterator[_Change]:

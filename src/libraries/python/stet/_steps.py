@@ -73,16 +73,16 @@ class Action:
                 raise TypeError("its function needs a return annotation, which a lambda lacks")
         except (TypeError, ValueError) as error:
             raise TerminalError(f"{self._owner} cannot be recorded: {error}") from error
-        return recordable(self._hint, result, self._owner)
+        return recordable(self._hint, result, self._owner, is_trusted=True)
 
     def read(self, data: object) -> Any:
-        return read(self._hint, data)
+        return read(self._hint, data, is_trusted=True)
 
 
-def recordable(hint: object, value: object, owner: str) -> object:
+def recordable(hint: object, value: object, owner: str, is_trusted: bool = False) -> object:
     """Checks a value inside a step. The error is terminal, since a retry would only pay again."""
     try:
-        return checked_json(hint, value, owner)
+        return checked_json(hint, value, owner, is_trusted)
     except TypeError as error:
         raise TerminalError(str(error)) from error
 
