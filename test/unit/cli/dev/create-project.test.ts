@@ -151,7 +151,7 @@ test("a new service uses the SDKs that Stet is tested with", () => {
   const sdk = "@restatedev/restate-sdk";
   expect(dependencies[sdk]).toBe(`^${devDependencies[sdk]}`);
   const [, ...others] = readFileSync(join(folder, "requirements.txt"), "utf8").split("\n");
-  expect(others[0]).toMatch(/^restate-sdk>=/);
+  expect(others[0]).toMatch(/^restate-sdk==/);
   const tested = pinned.toLowerCase().replaceAll("==", ">=").split("\n");
   expect(tested).toEqual(expect.arrayContaining(others));
 });

@@ -3,19 +3,24 @@
 Its key names its user, as in `users/ada/7`, so only that user's token reaches it.
 """
 
-from dataclasses import dataclass
+import asyncio
+import json
+from dataclasses import asdict, dataclass
 from datetime import datetime, timedelta
 from typing import Literal
 
 import stet
 from restate import TerminalError
 
+import orders
 from events import Approval, Decision, End, Event, Outcome, Question, Start, Text
-from model import Message, ask_model, estimate_tokens
+from model import Message, ToolCall, ask_model, estimate_tokens
 
 QUESTION_CHARACTERS_MAX = 2_000
 # The model sees only the latest messages, so a long conversation does not cost ever more.
 HISTORY_MESSAGES_MAX = 20
+# A model that keeps calling tools gets this many requests in a turn.
+REQUESTS_MAX = 5
 
 # Tenants take fair turns at the model, and each has a budget. A 429 holds all of them back.
 model = stet.limit(
@@ -85,16 +90,9 @@ async def answer(ctx: stet.ObjectContext, question: Question) -> None:
     history = await remember(ctx, Message("user", question.text))
     await events.append(Start(question.id))
     try:
-        reply = await events.run(
-            "ask the model",
-            ask_model,
-            history,
-            limit=model,
-            cost={"tokens": estimate_tokens(history)},
-            used=lambda reply: {"tokens": reply.tokens},
-            keep=True,
-            max_attempts=3,
-        )
+        # After a stop, the block can do nothing more, even if `gather` has caught the error.
+        async with ctx.stoppable() as stoppable:
+            await converse(stoppable, history)
     except stet.CancelledError:
         raise
     except TerminalError as error:
@@ -103,9 +101,6 @@ async def answer(ctx: stet.ObjectContext, question: Question) -> None:
         else:
             await end_turn(ctx, "failed")
         raise
-    for order in reply.refunds:
-        ctx.object_send(refund, ctx.key(), order)
-        await remember(ctx, Message("system", f"Order {order} waits for approval."))
     await end_turn(ctx, "answered")
 
 
@@ -128,9 +123,7 @@ async def refund(ctx: stet.ObjectSharedContext, order: int) -> None:
     )
     if choice == "Approve":
         # A step may run twice, so give your payment provider `id` as its idempotency key.
-        await ctx.step(
-            "refund", lambda: print(f"Refunding order {order} of {ctx.tenant}", flush=True)
-        )
+        await ctx.step("refund", orders.refund, ctx.tenant, order)
     outcomes = {"Approve": "was refunded", "Decline": "was declined"}
     text = f"Order {order} {outcomes[choice] if choice else 'was not approved in time'}."
     ctx.object_send(note, ctx.key(), text)
@@ -146,6 +139,43 @@ async def note(ctx: stet.ObjectContext, text: str) -> None:
 @chat.handler(ingress_private=True)
 async def forget(ctx: stet.ObjectContext) -> None:
     await events_of(ctx).delete()
+
+
+async def converse(ctx: stet.ObjectContext, history: list[Message]) -> None:
+    """Asks the model, and runs its tools in parallel, until it has answered without any."""
+    messages = [asdict(message) for message in history]
+    for _ in range(REQUESTS_MAX):
+        reply = await events_of(ctx).run(
+            "ask the model",
+            ask_model,
+            messages,
+            limit=model,
+            cost={"tokens": estimate_tokens(messages)},
+            used=lambda reply: {"tokens": reply.tokens},
+            keep=True,
+            max_attempts=3,
+        )
+        if not reply.calls:
+            return
+        tools = [run_tool(ctx, call) for call in reply.calls]
+        results = await asyncio.gather(*tools, return_exceptions=True)
+        messages.append(reply.message())
+        for call, result in zip(reply.calls, results, strict=True):
+            messages.append({"role": "tool", "tool_call_id": call.id, "content": str(result)})
+    raise TerminalError(f"The model still calls tools after {REQUESTS_MAX} requests.")
+
+
+async def run_tool(ctx: stet.ObjectContext, call: ToolCall) -> str:
+    """Returns a text for the model. The model reads the message of an error too."""
+    order = json.loads(call.input).get("order")
+    if type(order) is not int:
+        raise TerminalError("The order must be a whole number.")
+    if call.name == "find_order":
+        return await ctx.step(f"find order {order}", orders.find, ctx.tenant, order, max_attempts=3)
+    if call.name != "refund":
+        raise TerminalError(f"There is no tool {call.name}.")
+    ctx.object_send(refund, ctx.key(), order)
+    return f"A manager has to approve the refund of order {order}."
 
 
 def mail_manager(tenant: str, title: str, links: dict[str, str]) -> None:

@@ -21,26 +21,33 @@ is_busy = itertools.cycle([True, False])
 
 def respond(request: httpx2.Request) -> httpx2.Response:
     messages = json.loads(request.content)["messages"]
-    question = messages[-1]["content"].lower()
+    question = [it["content"] for it in messages if it["role"] == "user"][-1].lower()
     if "fail" in question:
         return httpx2.Response(500)
     if "busy" in question and next(is_busy):
         return httpx2.Response(429, headers={"retry-after": "3"})
-    refund = re.search(r"refund\D*(\d{1,9})", question)
-    text = "A manager has to approve this refund." if refund else answer(question, messages)
+    results = [it["content"] for it in messages if it["role"] == "tool"]
+    calls = [] if results else choose_tools(question)
+    text = "" if calls else " ".join(results) or answer(question, messages)
     tokens = 100_000 if "novel" in question else len(json.dumps([messages, text])) // 4
 
     async def events() -> AsyncIterator[bytes]:
         for word in re.split("(?= )", text):
             yield chunk(choices=[{"delta": {"content": word}}])
             await asyncio.sleep(WORD_SECONDS)
-        if refund:
-            function = {"name": "refund", "arguments": json.dumps({"order": int(refund[1])})}
-            yield chunk(choices=[{"delta": {"tool_calls": [{"index": 0, "function": function}]}}])
+        yield chunk(choices=[{"delta": {"tool_calls": calls}}])
         yield chunk(choices=[], usage={"total_tokens": tokens})
         yield b"data: [DONE]\n\n"
 
     return httpx2.Response(200, content=events())
+
+
+def choose_tools(question: str) -> list[dict[str, object]]:
+    """Calls a tool for each number in a question about refunds or orders."""
+    name = "refund" if "refund" in question else "find_order"
+    orders = re.findall(r"\d{1,9}", question) if re.search("refund|order", question) else []
+    functions = [{"name": name, "arguments": json.dumps({"order": int(it)})} for it in orders]
+    return [{"index": n, "id": f"call{n}", "function": it} for n, it in enumerate(functions)]
 
 
 def answer(question: str, messages: list[dict[str, str]]) -> str:
@@ -53,7 +60,10 @@ def answer(question: str, messages: list[dict[str, str]]) -> str:
     if "repeat" in question:
         said = [message["content"] for message in messages[1:] if message["role"] != "user"]
         return f"I said: {said[-1]}" if said else "I have said nothing yet."
-    return "I am a mock. Ask me for a story or a refund, or set OPENAI_API_KEY for a real model."
+    return (
+        "I am a mock. Ask me for a story, an order or a refund, "
+        "or set OPENAI_API_KEY for a real model."
+    )
 
 
 def chunk(**members: object) -> bytes:

@@ -3,8 +3,8 @@
 import json
 import os
 from collections import defaultdict
-from dataclasses import asdict, dataclass
-from typing import Literal
+from dataclasses import dataclass
+from typing import Any, Literal
 
 import httpx2
 import stet
@@ -17,15 +17,15 @@ INSTRUCTIONS = (
     "You help the support staff of a shop. Answer briefly, in plain text. "
     "When you use the tool refund, say that a person has to approve it."
 )
-REFUND = {
-    "name": "refund",
-    "description": "Asks a person to approve the refund of an order",
-    "parameters": {
-        "type": "object",
-        "properties": {"order": {"type": "integer"}},
-        "required": ["order"],
+ORDER = {"type": "object", "properties": {"order": {"type": "integer"}}, "required": ["order"]}
+TOOLS = [
+    {"name": "find_order", "description": "Says where an order is", "parameters": ORDER},
+    {
+        "name": "refund",
+        "description": "Asks a person to approve the refund of an order",
+        "parameters": ORDER,
     },
-}
+]
 
 # Stet retries the step, and counts each request against the limit, so the client must not retry.
 # The clients of OpenAI and Anthropic work too, with max_retries=0.
@@ -44,47 +44,66 @@ class Message:
     content: str
 
 
+@dataclass
+class ToolCall:
+    id: str = ""
+    name: str = ""
+    input: str = ""
+    """The JSON that the model has written, which may be wrong."""
+
+
 @dataclass(frozen=True)
 class Reply:
-    refunds: list[int]
-    """The orders that the model wants to refund."""
+    text: str
+    calls: list[ToolCall]
     tokens: int | None
 
+    def message(self) -> dict[str, Any]:
+        """Returns the reply as the model's next request has to repeat it."""
+        calls = [
+            {"id": it.id, "type": "function", "function": {"name": it.name, "arguments": it.input}}
+            for it in self.calls
+        ]
+        return {"role": "assistant", "content": self.text or None, "tool_calls": calls}
 
-def estimate_tokens(history: list[Message]) -> int:
+
+def estimate_tokens(messages: list[dict[str, Any]]) -> int:
     """Returns what a request reserves of the budget, until the model reports what it has used."""
-    return len(json.dumps([INSTRUCTIONS, REFUND, *map(asdict, history)])) // 3 + ANSWER_TOKENS_MAX
+    return len(json.dumps([INSTRUCTIONS, TOOLS, messages])) // 3 + ANSWER_TOKENS_MAX
 
 
-def request_for(history: list[Message]) -> dict[str, object]:
+def request_for(messages: list[dict[str, Any]]) -> dict[str, object]:
     return {
         "model": os.environ.get("OPENAI_MODEL", "gpt-4.1-mini"),
-        "messages": [asdict(message) for message in (Message("system", INSTRUCTIONS), *history)],
-        "tools": [{"type": "function", "function": REFUND}],
+        "messages": [{"role": "system", "content": INSTRUCTIONS}, *messages],
+        "tools": [{"type": "function", "function": tool} for tool in TOOLS],
         "max_completion_tokens": ANSWER_TOKENS_MAX,
         "stream": True,
         "stream_options": {"include_usage": True},
     }
 
 
-async def ask_model(draft: stet.Draft[Text], history: list[Message]) -> Reply:
-    tokens = None
-    arguments: defaultdict[int, str] = defaultdict(str)
-    async with client.stream("POST", "/chat/completions", json=request_for(history)) as response:
+async def ask_model(draft: stet.Draft[Text], messages: list[dict[str, Any]]) -> Reply:
+    answer, tokens = "", None
+    calls: defaultdict[int, ToolCall] = defaultdict(ToolCall)
+    async with client.stream("POST", "/chat/completions", json=request_for(messages)) as response:
         response.raise_for_status()
         async for line in response.aiter_lines():
             if not line.startswith("data:"):
                 continue
             data = line.removeprefix("data:").strip()
             if data == "[DONE]":
-                orders = [json.loads(text).get("order") for text in arguments.values()]
-                return Reply([order for order in orders if isinstance(order, int)], tokens)
+                return Reply(answer, list(calls.values()), tokens)
             chunk = json.loads(data)
             if chunk.get("usage"):
                 tokens = chunk["usage"]["total_tokens"]
             for choice in chunk["choices"]:
                 if text := choice["delta"].get("content"):
                     draft.append(Text(text))
-                for call in choice["delta"].get("tool_calls") or []:
-                    arguments[call["index"]] += call["function"].get("arguments") or ""
+                    answer += text
+                for part in choice["delta"].get("tool_calls") or []:
+                    call, function = calls[part["index"]], part.get("function") or {}
+                    call.id = part.get("id") or call.id
+                    call.name = function.get("name") or call.name
+                    call.input += function.get("arguments") or ""
     raise ConnectionError("The model's answer has broken off")

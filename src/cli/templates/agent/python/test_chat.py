@@ -1,5 +1,6 @@
 """Runs the handlers against a test server, whose time the tests control."""
 
+import asyncio
 from datetime import timedelta
 from queue import Queue
 from typing import TypeVar
@@ -9,6 +10,7 @@ import pytest
 from stet.testing import Client, Server, StetError
 
 import mock_model
+import orders
 from chat import TITLE, ask, chat, model, stop
 from events import Approval, Decision, End, Event, Start, Text
 
@@ -76,6 +78,48 @@ def test_a_conversation_goes_on_after_its_stream_was_deleted_during_an_answer(ac
     acme.call(ask, "Hello", key=KEY)
 
     assert until(acme, End, 2)[1].startswith("I am a mock")
+
+
+def test_tools_run_in_parallel_and_the_model_gets_their_results_and_errors(
+    acme: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    find, all_begun, found = orders.find, asyncio.Barrier(3), []
+
+    async def find_together(tenant: str, order: int) -> str:
+        found.append(order)
+        await all_begun.wait()
+        return await find(tenant, order)
+
+    monkeypatch.setattr(orders, "find", find_together)
+
+    acme.call(ask, "Where are the orders 7, 404 and 8?", key=KEY)
+
+    text = until(acme, End)[1]
+    assert text == "Order 7 is on its way. There is no order 404. Order 8 is on its way."
+    assert sorted(found) == [7, 8, 404]
+
+
+def test_a_stop_ends_the_running_tools_and_the_model_is_not_asked_again(
+    acme: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    log: Queue[str] = Queue()
+
+    async def stall(tenant: str, order: int) -> None:
+        log.put("begun")
+        try:
+            await asyncio.Event().wait()
+        finally:
+            log.put("ended")
+
+    monkeypatch.setattr(orders, "find", stall)
+    acme.call(ask, "Where are the orders 7 and 8?", key=KEY)
+    assert [log.get(timeout=60) for _ in range(2)] == ["begun"] * 2
+
+    acme.call(stop, until(acme, Start)[0].id, key=KEY)
+
+    end, text = until(acme, End)
+    assert (end.outcome, text) == ("stopped", "")
+    assert [log.get(timeout=60) for _ in range(2)] == ["ended"] * 2
 
 
 def test_the_manager_approves_while_the_conversation_goes_on(
