@@ -35,8 +35,8 @@ _FOREIGN_CANCEL = (
     "Instead of asyncio.timeout, give the step a timeout, or use restate.select with a sleep"
 )
 _RANDOM_ORDER = (
-    "asyncio.as_completed starts the coroutines of a generator or a set in random order, so in a "
-    "replay a step could get the result of another. Give it a list, or use stet.as_completed"
+    "asyncio.as_completed starts the coroutines of a set or an iterator in random order, so in a "
+    "replay a step could get the result of another. Give it a list"
 )
 _USE_IN_RUN = "The action of a run has used the context. A replay skips the action, and then fails"
 _logger = logging.getLogger("stet.loop")
@@ -235,8 +235,8 @@ class Loop:
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         wait = Wait(
             handles,
-            on_ready=lambda: future.done() or future.set_result(None),
-            on_cancel=lambda: future.done() or future.set_exception(cancellation()),
+            on_ready=lambda: None if future.done() else future.set_result(None),
+            on_cancel=lambda: None if future.done() else future.set_exception(cancellation()),
             needs_all=needs_all,
         )
         if self.admits():

@@ -179,7 +179,7 @@ class Rounds:
             if outcome.error is None:
                 futures = task.scope.run(task.operation.send, outcome.value)
             else:
-                futures = task.scope.run(task.operation.throw, outcome.error)
+                futures = task.scope.run(functools.partial(task.operation.throw, outcome.error))
         except StopIteration as end:
             task.outcome = _Outcome(end.value)
         except Exception as error:

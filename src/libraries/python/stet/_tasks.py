@@ -12,7 +12,7 @@ import functools
 import inspect
 import itertools
 import weakref
-from collections.abc import Awaitable, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field
 from types import FrameType
 from typing import Any, Literal, TypeVar
@@ -30,7 +30,7 @@ class _Batch:
     """One call of `asyncio.as_completed`."""
 
     frame: FrameType
-    #: What it still has to start. This is None for a generator or a set, whose order is lost.
+    #: What it still has to start. This is None for a set or an iterator, whose order is lost.
     pending: Iterator[Awaitable[Any]] | None
     count: int = 0
 
@@ -75,6 +75,7 @@ def has_random_order() -> bool:
 
 def _create_task(other: Any, loop: Any, coroutine: Any, **options: Any) -> Any:
     attempt = family.get()
+    create: Callable[..., Any]
     create = functools.partial(other, loop) if other else functools.partial(asyncio.Task, loop=loop)
     if attempt is None:
         return create(coroutine, **options)
@@ -122,9 +123,15 @@ def _as_coroutine(awaitable: Awaitable[T]) -> Coroutine[Any, Any, T]:
     return awaitable if inspect.iscoroutine(awaitable) else wrap()
 
 
+def _start(awaitables: Iterable[Awaitable[T]]) -> list[asyncio.Future[T]]:
+    if isinstance(awaitables, Set) and not all(map(asyncio.isfuture, awaitables)):
+        raise TypeError("A replay would start the members of a set in another order. Use a list")
+    return [asyncio.ensure_future(each) for each in dict.fromkeys(awaitables)]
+
+
 def as_completed(awaitables: Iterable[Awaitable[T]]) -> Iterator[Awaitable[T]]:
-    """Like `asyncio.as_completed`, but it starts the awaitables in the order of any iterable."""
-    tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(awaitables)]
+    """Like `asyncio.as_completed`, but it starts the awaitables in the order of any iterator."""
+    tasks = _start(awaitables)
     done: asyncio.Queue[asyncio.Future[T]] = asyncio.Queue()
     for task in tasks:
         task.add_done_callback(done.put_nowait)
@@ -141,7 +148,7 @@ async def wait(
     return_when: Literal["ALL_COMPLETED", "FIRST_COMPLETED", "FIRST_EXCEPTION"] = "ALL_COMPLETED",
 ) -> tuple[list[asyncio.Future[T]], list[asyncio.Future[T]]]:
     """Like `asyncio.wait`, but it takes any awaitables, and returns lists in the given order."""
-    tasks = [asyncio.ensure_future(each) for each in dict.fromkeys(awaitables)]
+    tasks = _start(awaitables)
     if tasks:
         await asyncio.wait(tasks, return_when=return_when)
     return [it for it in tasks if it.done()], [it for it in tasks if not it.done()]

@@ -1,9 +1,14 @@
 """The services that all tests share. A test gives `play` the script that its handler runs."""
 
+import asyncio
 import json
+import time
+import urllib.error
 import urllib.request
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from datetime import timedelta
 from typing import Any, TypeVar
 
 import pydantic
@@ -14,6 +19,9 @@ from stet.testing import Call, Server
 import shop
 
 T = TypeVar("T")
+
+WAIT = 50
+HOUR = timedelta(hours=1)
 
 paid = stet.limit(
     "paid",
@@ -38,8 +46,10 @@ count = turns.field("count", "length", int)
 agent = stet.VirtualObject("Agent", index=[count])
 signup = stet.Workflow("Signup")
 plain = restate.Service("Plain")
+helper = stet.Service("Helper", scope="inherit")
 
 _scripts: dict[str, Callable[[stet.ObjectContext], Awaitable[object]]] = {}
+_failed: set[str] = set()
 
 
 @agent.handler()
@@ -55,15 +65,89 @@ def play(
     return server.tenant(tenant).send(run_script, key=tenant)
 
 
+def post(url: str, body: str | None = None) -> int:
+    headers = {"content-type": "application/json"}
+    request = urllib.request.Request(url, (body or "").encode(), headers, method="POST")
+    try:
+        with urllib.request.urlopen(request) as response:
+            return int(response.status)
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code
+
+
+class Work:
+    """Functions for steps, which note what has become of each."""
+
+    def __init__(self) -> None:
+        self.starts: Counter[str] = Counter()
+        self.ends: list[str] = []
+        self.cancelled: list[str] = []
+        self.released: set[str] = set()
+
+    async def do(self, name: str) -> str:
+        self.released.add(name)
+        return await self.block(name)
+
+    async def block(self, name: str) -> str:
+        """Runs until its name is released."""
+        self.starts[name] += 1
+        try:
+            while name not in self.released:  # noqa: ASYNC110 (other threads release it too)
+                await asyncio.sleep(0.01)
+        except asyncio.CancelledError:
+            self.cancelled.append(name)
+            raise
+        self.ends.append(name)
+        return name
+
+    async def finish(self, other: str, name: str) -> str:
+        self.released.add(other)
+        return await self.do(name)
+
+    def wait_for(self, *names: str) -> None:
+        until(lambda: all(self.starts[name] for name in names))
+
+
+def until(probe: Callable[[], T]) -> T:
+    deadline = time.monotonic() + WAIT
+    while not (found := probe()):
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
+    return found
+
+
+def fail_once(ctx: restate.Context) -> None:
+    """Fails the first attempt that gets here, so that the handler is replayed."""
+    if ctx.request().id not in _failed:
+        _failed.add(ctx.request().id)
+        raise RuntimeError("This attempt fails on purpose")
+
+
+@helper.handler()
+async def echo(ctx: stet.Context, text: str) -> str:
+    return text
+
+
+def query(server: Server, text: str) -> Any:
+    headers = {"content-type": "application/json", "accept": "application/json"}
+    body = json.dumps({"query": text}).encode()
+    request = urllib.request.Request(f"{server.admin}/query", body, headers)
+    with urllib.request.urlopen(request) as response:
+        return json.load(response)["rows"]
+
+
+def last_failure(server: Server, invocation: str, part: str) -> str:
+    """Waits until an attempt has failed with a message that has this part."""
+    text = f"SELECT last_failure FROM sys_invocation WHERE id = '{invocation}'"
+    rows = until(lambda: [it for it in query(server, text) if part in str(it)])
+    return str(rows[0]["last_failure"])
+
+
 def journal_of(server: Server, invocation: str) -> list[str]:
     """Returns the commands of an invocation with the members of their parameters."""
-    query = f"SELECT entry_json FROM sys_journal WHERE id = '{invocation}' ORDER BY index"
-    headers = {"content-type": "application/json", "accept": "application/json"}
-    body = json.dumps({"query": query}).encode()
-    with urllib.request.urlopen(
-        urllib.request.Request(f"{server.admin}/query", body, headers)
-    ) as r:
-        entries = [json.loads(row["entry_json"]) for row in json.load(r)["rows"]]
+    text = f"SELECT entry_json FROM sys_journal WHERE id = '{invocation}' ORDER BY index"
+    entries = [json.loads(row["entry_json"]) for row in query(server, text)]
     names = []
     for entry in entries:
         for kind, command in entry.get("Command", {}).items():
@@ -93,4 +177,4 @@ async def write(ctx: restate.Context) -> int:
     return reply.tokens
 
 
-app = restate.app([agent, signup, plain, shop.chat, shop.desk])
+app = restate.app([agent, signup, plain, helper, shop.chat, shop.desk])

@@ -16,6 +16,8 @@ import stet
 from services import Order, count, paid, turns, users
 from shop import Reply, title
 
+ORDER = {"library.order": "2"}
+
 MINUTE = timedelta(minutes=1)
 NAN = float("nan")
 untyped: Any = stet
@@ -146,7 +148,7 @@ def test_each_option_of_an_object_and_of_its_handlers_becomes_its_metadata() -> 
     }
     first, second, third, fourth = described["handlers"]
     assert (first["ty"], second["ingressPrivate"]) == ("EXCLUSIVE", True)
-    assert second["metadata"] == {
+    assert second["metadata"] == ORDER | {
         "stet.limit": "open/{scope}/{$.parent.user}",
         "stet.cost": "tokens={$.orders[0].orderId}",
         "stet.used": "tokens={$.tokens}",
@@ -154,13 +156,13 @@ def test_each_option_of_an_object_and_of_its_handlers_becomes_its_metadata() -> 
         "stet.group": "{key}/{$.user}",
         "stet.about": "user, first=orders[0].orderId",
     }
-    assert third["metadata"] == {
+    assert third["metadata"] == ORDER | {
         "stet.batch": "max=9, max-wait=50ms",
         "stet.concurrency": "2",
         "stet.rate": "5/1s",
     }
     assert (fourth["name"], fourth["ty"]) == ("view", "SHARED")
-    assert fourth["metadata"] == {"stet.singleton": "join", "stet.group": "all"}
+    assert fourth["metadata"] == ORDER | {"stet.singleton": "join", "stet.group": "all"}
 
 
 def test_a_workflow_has_one_main_handler_and_a_service_without_tenants_no_scope() -> None:
@@ -208,8 +210,8 @@ def test_a_tool_has_its_name_its_docstring_and_the_schema_of_its_input() -> None
 
     first, second, third = discover(post)["handlers"]
 
-    assert first["metadata"] == {"stet.tool": "send_parcel", "stet.tool.once": "true"}
-    assert first["metadata"] == stet.handler_metadata(
+    assert first["metadata"] == ORDER | {"stet.tool": "send_parcel", "stet.tool.once": "true"}
+    assert first["metadata"] == ORDER | stet.handler_metadata(
         Parcel, tool=stet.Tool("send_parcel", once=True)
     )
     assert first["documentation"] == "Sends a parcel."
@@ -233,7 +235,7 @@ def test_a_tool_has_its_name_its_docstring_and_the_schema_of_its_input() -> None
     forward = address["forward"]["anyOf"][0]["$ref"]
     assert definitions[forward.removeprefix("#/$defs/")] == definitions["Address"]
     assert second["input"]["jsonSchema"]["required"] == ["zip"]
-    assert (third["metadata"], third["input"]) == ({"stet.tool": "count"}, {})
+    assert (third["metadata"], third["input"]) == (ORDER | {"stet.tool": "count"}, {})
 
 
 def define_untyped_tool() -> None:

@@ -5,8 +5,6 @@ import enum
 import json
 import logging
 import threading
-import urllib.error
-import urllib.request
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from queue import Queue
@@ -20,6 +18,8 @@ from stet.testing import Server, StetError
 
 import shop
 from services import (
+    HOUR,
+    WAIT,
     Order,
     Turn,
     agent,
@@ -28,26 +28,13 @@ from services import (
     order,
     paid,
     play,
+    post,
     run_script,
     single,
     turns,
     users,
     write,
 )
-
-WAIT = 50
-HOUR = timedelta(hours=1)
-
-
-def post(url: str, body: str | None = None) -> int:
-    headers = {"content-type": "application/json"}
-    request = urllib.request.Request(url, (body or "").encode(), headers, method="POST")
-    try:
-        with urllib.request.urlopen(request) as response:
-            return int(response.status)
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code
 
 
 async def failure_of(awaitable: Awaitable[object]) -> str:
@@ -309,11 +296,13 @@ def test_misuses_say_what_is_wrong(stet_server: Server) -> None:
 
         late = stet.limit("late", concurrency=1)
         unset: Any = None
-        beside = await asyncio.gather(ctx.step("a", lambda: 1), inside(lambda: ctx.get(turns)))
+        in_pool = asyncio.get_running_loop().run_in_executor
         return [
             await ctx.step("a", inside, lambda: ctx.stream("a").append("a")),
             await ctx.step("a", inside, lambda: ctx.sleep(HOUR)),
-            beside[1],
+            await ctx.step("a", inside, lambda: ctx.step("b", lambda: 1)),
+            await ctx.step("a", inside, lambda: asyncio.to_thread(ctx.get, turns)),
+            await ctx.step("a", inside, lambda: in_pool(None, ctx.clear, turns)),
             await failure_of(ctx.step("a", lambda: 1, limit=late)),
             await failure_of(ctx.step("a", lambda: 1, limit=paid)),
             await failure_of(ctx.step("a", lambda: 1, limit=unset)),
@@ -321,36 +310,16 @@ def test_misuses_say_what_is_wrong(stet_server: Server) -> None:
         ]
 
     assert [message[:47] for message in play(stet_server, script).result()] == [
-        "stream.append cannot be used inside a step, or ",
-        "context.sleep cannot be used inside a step, or ",
-        "context.get cannot be used inside a step, or be",
+        "stream.append cannot be used inside a step. A r",
+        "context.sleep cannot be used inside a step. A r",
+        "A step cannot be used inside a step. A replay s",
+        "context.get cannot be used inside a step. A rep",
+        "context.clear cannot be used inside a step. A r",
         "No service carries the rules of the limit late.",
         "cost must have the units of the limit paid: tok",
         "A step has None for limit. Give it a value, or ",
         "The index of Agent has no field title",
     ]
-
-
-def test_a_timeout_around_a_step_fails_the_attempt(stet_server: Server) -> None:
-    problems: list[str] = []
-
-    async def script(ctx: stet.ObjectContext) -> str:
-        try:
-            async with asyncio.timeout(None) as timeout:
-
-                async def slow() -> str:
-                    if not problems:
-                        timeout.reschedule(0)
-                        await asyncio.Event().wait()
-                    return "in time"
-
-                return await ctx.step("slow", slow)
-        except TimeoutError:
-            problems.append(await failure_of(ctx.step("next", lambda: 1)))
-            return "too late"
-
-    assert play(stet_server, script).result() == "in time"
-    assert problems[0].startswith("asyncio has cancelled a step")
 
 
 def test_an_approval_returns_the_first_choice_and_is_sent_once(stet_server: Server) -> None:

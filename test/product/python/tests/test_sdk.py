@@ -1,0 +1,131 @@
+"""The library on the private parts of the SDK, and beside the SDK's other features."""
+
+import asyncio
+import contextlib
+import importlib.metadata
+import tomllib
+from collections.abc import AsyncIterator, Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+import restate
+import stet
+from restate.extensions import current_context
+from restate.handler import handler_from_callable
+from restate.vm import VMWrapper
+from stet import _sdk_internals
+from stet.testing import Server
+from stet.testing._processes import running_server, serving
+
+from services import Work, echo, fail_once, helper, last_failure
+
+work = Work()
+exits: list[str] = []
+
+
+@contextlib.asynccontextmanager
+async def audit() -> AsyncIterator[None]:
+    yield
+    context = current_context()
+    assert context
+    exits.append(await context.run_typed("audit", lambda: "audited"))
+
+
+hosted = stet.Service("Hosted", scope="none", invocation_context_managers=[audit])
+plain = restate.Service("Plain")
+
+
+class SlowCodec(restate.JournalValueCodec):
+    def encode(self, buf: bytes) -> bytes:
+        return buf
+
+    async def decode(self, buf: bytes) -> bytes:
+        await asyncio.sleep(0.02)
+        return buf
+
+
+async def two_branches(ctx: stet.Context) -> list[str]:
+    async def branch(name: str) -> str:
+        return await ctx.step("copy", work.do, await ctx.service_call(echo, name))
+
+    results = await asyncio.gather(branch("a"), branch("b"))
+    fail_once(ctx)
+    return list(results)
+
+
+@hosted.handler()
+async def branches(ctx: stet.Context) -> list[str]:
+    return await two_branches(ctx)
+
+
+@plain.handler()
+async def extended(ctx: restate.Context) -> list[str]:
+    return await two_branches(stet.extend(ctx))
+
+
+@plain.handler()
+async def foreign(context: restate.Context) -> str:
+    ctx = stet.extend(context)
+    step = asyncio.ensure_future(ctx.step("paid", work.block, "paid"))
+    await asyncio.to_thread(work.wait_for, "paid")
+    await asyncio.sleep(0.2)
+    work.released.add("paid")
+    ctx.service_send(echo, "a")
+    return await step
+
+
+@plain.handler(metadata={"library.order": "3"})
+async def from_the_future(ctx: restate.Context) -> None:
+    stet.extend(ctx)
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[Server]:
+    app = restate.app([hosted, plain, helper], journal_value_codec=SlowCodec())
+    flag = "--setting=STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL=1ms"
+    with serving(app) as url, running_server([f"--deployment={url}", flag]) as running:
+        yield running
+
+
+def test_a_codec_may_await_and_a_context_manager_may_use_the_context(server: Server) -> None:
+    work.starts.clear()
+
+    assert [server.call(branches), server.call(extended)] == [["a", "b"]] * 2
+    assert (work.starts, exits) == ({"a": 2, "b": 2}, ["audited"])
+
+
+def test_a_plain_handler_keeps_its_step_after_a_foreign_await(server: Server) -> None:
+    assert (server.call(foreign), work.starts["paid"]) == ("paid", 1)
+
+
+def test_an_unknown_order_fails_the_attempt(server: Server) -> None:
+    call = server.send(from_the_future)
+
+    assert "its journal has the order 3" in last_failure(server, call.id, "newer stet-library")
+    call.kill()
+
+
+def test_the_declared_version_is_the_tested_one() -> None:
+    project = tomllib.loads((Path(stet.__file__).parents[1] / "pyproject.toml").read_text())
+    tested = importlib.metadata.version("restate-sdk")
+
+    assert f"restate-sdk=={tested}" in project["project"]["dependencies"]
+    assert tested == _sdk_internals.SDK_VERSION
+
+
+def test_another_sdk_fails_the_definition_of_a_service(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr(VMWrapper, "do_progress")
+    _sdk_internals.require_known_sdk.cache_clear()
+
+    with pytest.raises(TypeError, match=r"no vm.VMWrapper.do_progress. Install version 1\.5\.5"):
+        stet.Service("Late")
+
+
+def test_another_context_fails_before_its_handler_runs() -> None:
+    context: Any = SimpleNamespace(request=lambda: SimpleNamespace(headers={}))
+    handler: Any = handler_from_callable(branches).fn
+
+    with pytest.raises(TypeError, match=r"no create_poll_or_cancel_coroutine. Install version"):
+        asyncio.run(handler(context))
