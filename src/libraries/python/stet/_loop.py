@@ -222,6 +222,8 @@ class Loop:
             return
         self.end = end
         self.closed.set_result(None)
+        if end is not None and not self._is_hosted:
+            self._sdk.unwrap_end()
         self._sdk.wake()
         for turn in self._turns.values():
             turn.set_result(None)

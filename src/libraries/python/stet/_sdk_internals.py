@@ -10,6 +10,7 @@ import contextvars
 import functools
 import importlib
 import logging
+import sys
 import traceback
 from collections.abc import Awaitable, Callable, Iterable
 from types import SimpleNamespace
@@ -45,7 +46,7 @@ _MODULE_MEMBERS = {
 _CONTEXT_MEMBERS = (
     *_CONTEXT_METHODS,
     *("vm.do_progress", "run_coros_to_execute.pop", "tasks.add", "receive._queue.put_nowait"),
-    *("journal_codec", "invocation.random_seed"),
+    *("journal_codec", "extension_data", "invocation.random_seed"),
 )
 _WAKE = {"type": "restate.run_completed", "data": None}
 _logger = logging.getLogger("stet")
@@ -204,6 +205,19 @@ class Sdk:
             self._core.sys_end()
         else:
             self._core.notify_error(repr(error), "".join(traceback.format_exception(error)))
+
+    def unwrap_end(self) -> None:
+        """Keeps the end of an attempt from leaving the handler inside the error of a `TaskGroup`.
+
+        The SDK does not know such a group, and the server would drop all calls of the connection.
+        """
+
+        def close() -> None:
+            if isinstance(sys.exception(), BaseExceptionGroup):
+                raise self.attempt_end()
+
+        # The SDK closes these values when the handler has ended, and this one comes last.
+        self._context.extension_data["stet"] = SimpleNamespace(__close__=close)
 
     def attempt_end(self) -> BaseException:
         """Returns the exception that leaves a handler whose outcome the core has already."""
