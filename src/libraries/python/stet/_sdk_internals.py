@@ -278,7 +278,16 @@ class _WatchedCore:
         if getattr(options.get("config"), "max_attempts", bound) == 1 or self._listener.has_let_go:
             method(*args, **options)
         else:
-            self._listener.on_retry(functools.partial(method, *args, **options))
+            self._listener.on_retry(functools.partial(_report_retry, method, *args, **options))
+
+
+def _report_retry(method: Callable[..., object], /, *args: Any, **options: Any) -> None:
+    """The core raises if it ends the attempt, and no `except Exception` may catch that."""
+    try:
+        method(*args, **options)
+    except Exception as error:
+        _logger.error("The attempt has failed: %s", error)
+        raise require_known_sdk().exceptions.SdkInternalException() from error
 
 
 def _require_members(owner: object, paths: Iterable[str]) -> None:
