@@ -172,14 +172,13 @@ export async function overspend(user: User): Promise<void> {
 /** Asks for a refund. A manager finds the link in the mail, and approves after a while. */
 export function refund(visitor: User, thinkMs: number): Promise<void> {
   const { client, name } = visitor;
-  const findLink = () =>
-    client.site.ledger.runsOf(name).find(({ step, end }) => step === "mail" && end?.kind === "done");
+  const findLink = () => client.site.ledger.runsOf(name).find(({ end }) => end?.kind === "done");
   const approve = async (user: User): Promise<void> => {
     while (findLink() === undefined) await client.pause(500);
     await Promise.all([client.pause(thinkMs), forgeApproval(user)]);
     await client.json(findLink()?.end?.note as string, { token: undefined });
   };
-  return client.track(name, ["mail", "check", "refund"], async () => {
+  return client.track(name, ["mail", "refund"], async () => {
     const user = await logIn(visitor);
     const [choice] = await Promise.all([invoke(user, "Assistant/refund"), approve(user)]);
     same(choice, "Approve");

@@ -83,7 +83,7 @@ async def refund(context: stet.Context, request: dict[str, Any]) -> str | None:
 
     async def check() -> None:
         await context.sleep(timedelta(milliseconds=100))
-        await step(context, request["call"], "check")
+        await step(context, f"{request['call']}.check", "check")
 
     approval = context.approval(
         "Refund the order?", ["Approve", "Decline"], timeout=timedelta(days=1), send=mail

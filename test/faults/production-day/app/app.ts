@@ -149,7 +149,7 @@ const assistant = stet.service({
         timeout: { days: 1 },
         send: ({ links }) => counted(context, call, "mail", async () => links.Approve),
       });
-      const check = () => context.sleep(100).then(() => step(context, call, "check", 1));
+      const check = () => context.sleep(100).then(() => step(context, `${call}.check`, "check", 1));
       const [choice] = await Promise.all([approval, check()]);
       await step(context, call, "refund");
       return choice;
