@@ -49,7 +49,11 @@ export interface Verdict {
 export async function runCampaign(options: CampaignOptions): Promise<Verdict[]> {
   const { node, language, seeds } = options;
   const [first = 0, second = 0] = await findFreePorts(2);
-  const steady = new HandlerProcess(language, first, ["Streaming", "Suspending", "RequestResponse"]);
+  const steady = new HandlerProcess(language, first, [
+    "Streaming",
+    "Suspending",
+    "RequestResponse",
+  ]);
   const killed = new HandlerProcess(language, second, ["Killed"]);
   const campaign = new Campaign(options);
   const seedsOf = ({ modes }: HandlerProcess) => seeds.filter((it) => modes.includes(wayOf(it)[0]));
@@ -111,7 +115,9 @@ class Campaign {
       };
       await Promise.all([
         due.promise.then(() => handlers.kill()).then(() => handlers.start()),
-        ...batch.map((seed) => this.#run(handlers, seed, () => arrive(seed)).then(() => arrive(seed))),
+        ...batch.map((seed) =>
+          this.#run(handlers, seed, () => arrive(seed)).then(() => arrive(seed)),
+        ),
       ]);
     }
   }
@@ -137,7 +143,9 @@ class Campaign {
     const faults = [...new Set([...problems, ...judge(ledger)])];
     handlers.ledgers.delete(key);
     await ledger.close();
-    const description = [`Seed ${seed}, in ${service}`, ...faults, printProgram(program)].join("\n");
+    const description = [`Seed ${seed}, in ${service}`, ...faults, printProgram(program)].join(
+      "\n",
+    );
     const verdict = { seed, faults, ledger, description };
     this.verdicts.push(verdict);
     onVerdict?.(verdict);

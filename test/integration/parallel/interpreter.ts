@@ -63,7 +63,9 @@ class Attempt {
   }
 
   #report(event: Event): void {
-    process.stdout.write(`${JSON.stringify({ ...event, key: this.#key, attempt: this.#number })}\n`);
+    process.stdout.write(
+      `${JSON.stringify({ ...event, key: this.#key, attempt: this.#number })}\n`,
+    );
   }
 
   #run(context: Context, part: Part): Promise<Outcome> {
@@ -108,7 +110,10 @@ class Attempt {
         return before.then((id) => `value ${id ?? 0}`);
       }
       case "append":
-        return context.stream(this.#key).append("message").then(() => `value ${part.id}`);
+        return context
+          .stream(this.#key)
+          .append("message")
+          .then(() => `value ${part.id}`);
       case "approval": {
         const choice = `value ${part.id}`;
         return context.approval({
@@ -202,7 +207,9 @@ class Attempt {
     if (combinator === "race") return await RestatePromise.race(members);
     if (combinator === "any") return await RestatePromise.any(members).catch(throwFirst);
     const settled = await RestatePromise.allSettled(members);
-    return settled.map((it) => (it.status === "fulfilled" ? it.value : outcomeOf(it.reason))).join();
+    return settled
+      .map((it) => (it.status === "fulfilled" ? it.value : outcomeOf(it.reason)))
+      .join();
   }
 
   async #act({ id }: Part, link?: string): Promise<Outcome> {

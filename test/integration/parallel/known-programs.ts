@@ -42,7 +42,12 @@ const ROOTS: readonly Part[] = [
     race(step(), step(TO_THE_END)),
     race(
       step({ fails: "terminally" }),
-      part("sequence", {}, step({ amount: 60 }), part("helper", { amount: 40 }, step({ timeoutMs: 1 }))),
+      part(
+        "sequence",
+        {},
+        step({ amount: 60 }),
+        part("helper", { amount: 40 }, step({ timeoutMs: 1 })),
+      ),
     ),
   ),
 ];

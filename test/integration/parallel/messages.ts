@@ -14,7 +14,12 @@ export type Event =
   /** asyncio has cancelled the task that awaited this part. */
   | { readonly type: "leave"; readonly id: number }
   /** An action has started, and waits for the `Answer` with this ticket. */
-  | { readonly type: "action"; readonly id: number; readonly ticket: number; readonly link?: string }
+  | {
+      readonly type: "action";
+      readonly id: number;
+      readonly ticket: number;
+      readonly link?: string;
+    }
   | { readonly type: "awakeable"; readonly id: number; readonly awakeable: string };
 
 /** `key` is that of the object, and each attempt in a process has a number of its own. */

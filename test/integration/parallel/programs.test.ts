@@ -24,6 +24,9 @@ test.concurrent.for([
   const wrong = verdicts.filter(({ faults }) => faults.length > 0);
   const [shortest] = wrong.toSorted((a, b) => a.ledger.entries.length - b.ledger.entries.length);
   const report = shortest && `${shortest.description}\n${printHistory(shortest.ledger)}\n`;
-  expect(wrong.map(({ seed, faults }) => `Seed ${seed}: ${faults[0]}`), report).toEqual([]);
+  expect(
+    wrong.map(({ seed, faults }) => `Seed ${seed}: ${faults[0]}`),
+    report,
+  ).toEqual([]);
   expect(verdicts).toHaveLength(length);
 });

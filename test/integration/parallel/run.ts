@@ -55,9 +55,11 @@ async function main(): Promise<number> {
 function conclude(verdicts: readonly Verdict[]): number {
   const wrong = verdicts.filter(({ faults }) => faults.length > 0);
   wrong.sort((one, other) => one.ledger.entries.length - other.ledger.entries.length);
-  for (const each of wrong.slice(0, SHOWN_MAX)) print(`\n${each.description}\n${printHistory(each.ledger)}`);
+  for (const each of wrong.slice(0, SHOWN_MAX))
+    print(`\n${each.description}\n${printHistory(each.ledger)}`);
   const rules = wrong.flatMap(({ faults }) => [...new Set(faults.map((it) => it.split(":")[0]))]);
-  for (const [rule, calls] of Map.groupBy(rules, (it) => it)) print(`${rule}: ${calls.length} calls`);
+  for (const [rule, calls] of Map.groupBy(rules, (it) => it))
+    print(`${rule}: ${calls.length} calls`);
   print(`${wrong.length} of ${verdicts.length} calls were wrong`);
   return wrong.length === 0 ? 0 : 1;
 }
