@@ -63,7 +63,8 @@ function writeManual(): void {
 async function checkSources(): Promise<void> {
   const sources = [join(LIBRARY, "stet"), TESTS, MANUAL];
   const chapters = join(ROOT, "test", "simulation", "stored-data", "libraries");
-  const all = [...sources, chapters, ...TEMPLATES.map(sourcesOf)];
+  const interpreter = join(ROOT, "test", "integration", "parallel");
+  const all = [...sources, chapters, interpreter, ...TEMPLATES.map(sourcesOf)];
   const ruff = [
     "--config",
     join(HERE, "ruff.toml"),
