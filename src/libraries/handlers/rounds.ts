@@ -1,4 +1,4 @@
-/** Runs the library's operations on an attempt's loop, and decides when the handler sees each end. */
+/** Runs operations on an attempt's loop, and decides when the handler sees the end of each. */
 import { AsyncResource } from "node:async_hooks";
 import {
   CancelledError,
@@ -199,8 +199,8 @@ export class Rounds implements LoopOwner {
 
   /**
    * Waits for the steps that have lost a race within their round, since those always finish, and
-   * for the cancelled ones that still clean up. Those may need the permits of the other steps, which
-   * therefore stop and clean up meanwhile. All else stops with the attempt.
+   * for the cancelled ones that still clean up. Those may need the permits of the other steps,
+   * which therefore stop and clean up meanwhile. All else stops with the attempt.
    */
   #finishSteps(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();

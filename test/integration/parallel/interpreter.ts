@@ -11,7 +11,7 @@ import * as stet from "#libraries/handlers/index";
 import type { Answer, Event, Outcome } from "./messages.ts";
 import type { Combinator, Part, Program } from "./program.ts";
 
-type Context = stet.ObjectContext;
+type Context = stet.ObjectContext<restate.UntypedState, string | undefined>;
 type Combine = (members: readonly Promise<Outcome>[]) => Promise<unknown>;
 
 const [port, ...modes] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-/** Small programs for cases that random ones seldom reach. The first seeds run them in each mode. */
+/** Small programs for cases that random ones seldom reach. The first seeds run them. */
 import type { Part, Program } from "./program.ts";
 
 type Options = Partial<Omit<Part, "kind" | "children">>;

@@ -136,7 +136,7 @@ export class Ledger implements History {
     this.#tasks.push(sleep(amount).then(() => this.#request(url, request)));
   }
 
-  /** A refusal is right after the call's end. Before that, the call hangs, and the note says why. */
+  /** A refusal is right after the call's end. An earlier one explains why a call hangs. */
   async #request(url: string, request: RequestInit): Promise<void> {
     const response = await fetch(url, request);
     const text = `${response.status} from ${url.slice(0, 60)}: ${await response.text()}`;
