@@ -149,9 +149,12 @@ test("a new service uses the SDKs that Stet is tested with", () => {
   create("python");
 
   const sdk = "@restatedev/restate-sdk";
-  expect(dependencies[sdk]).toBe(`^${devDependencies[sdk]}`);
+  expect(dependencies[sdk]).toBe(devDependencies[sdk]);
   const [, ...others] = readFileSync(join(folder, "requirements.txt"), "utf8").split("\n");
   expect(others[0]).toMatch(/^restate-sdk==/);
-  const tested = pinned.toLowerCase().replaceAll("==", ">=").split("\n");
+  const tested = pinned
+    .toLowerCase()
+    .replaceAll(/(?<!^restate-sdk)==/gm, ">=")
+    .split("\n");
   expect(tested).toEqual(expect.arrayContaining(others));
 });
