@@ -67,7 +67,7 @@ class Owner(Protocol):
     is_in_operation: bool
 
     def begin(self) -> bool:
-        """Begins and stops operations as the handler has asked. Returns false if there are none."""
+        """Begins and stops operations as the handler has asked. Returns true if code may now run."""
 
     def cancel(self) -> None:
         """Is called before any future of the SDK learns of a cancellation."""
@@ -177,6 +177,9 @@ class Loop:
 
     def add(self, wait: Wait) -> None:
         self._waits[wait] = None
+
+    def awaits(self, wait: Wait | None) -> bool:
+        return wait in self._waits
 
     def forget(self, wait: Wait | None) -> None:
         if wait is not None:

@@ -141,7 +141,7 @@ class Rounds:
                 task.deadline = Wait([handle_of(sleep)], functools.partial(self._time_out, task))
                 self.loop.add(task.deadline)
             self._resume(task, _Outcome())
-        return has_stopped or bool(tasks)
+        return has_stopped or not all(self.loop.awaits(task.wait) for task in tasks)
 
     def cancel(self) -> None:
         self.cancellations += 1
