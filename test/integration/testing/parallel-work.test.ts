@@ -156,8 +156,7 @@ describe.concurrent("parallel work", () => {
       return Promise.race([context.step("slow", slow), context.step("fast", () => "fast")]);
     });
 
-    expect([await call.result, call.starts[0]]).toEqual(["fast", "finished"]);
-    await started(call, "aborted");
+    expect([await call.result, call.starts]).toEqual(["fast", ["aborted", "finished"]]);
   });
 
   test.each(["a step", "the handler"])("a retry of %s repeats no step beside it", async (who) => {
