@@ -67,7 +67,7 @@ class Owner(Protocol):
     is_in_operation: bool
 
     def begin(self) -> bool:
-        """Begins and stops operations as the handler has asked. Returns true if code may now run."""
+        """Begins and stops operations as the handler has asked. Returns true if it can go on."""
 
     def cancel(self) -> None:
         """Is called before any future of the SDK learns of a cancellation."""
