@@ -1,7 +1,7 @@
 /** Retries a step that has `maxRetryAttempts`, with each failure in the journal. */
 import {
   type Context,
-  PauseError,
+  RestateError,
   RetryableError,
   TerminalError,
 } from "@restatedev/restate-sdk/fetch";
@@ -70,7 +70,9 @@ async function recordFailure<T>(
   try {
     return await action(before.failures + before.refusals);
   } catch (error) {
-    if (error instanceof TerminalError || error instanceof PauseError) throw error;
+    // The SDK's build for workerd does not export `PauseError`.
+    const isPause = error instanceof RestateError && error.name === "PauseError";
+    if (error instanceof TerminalError || isPause) throw error;
     const after = planRetry(error, policy, before);
     if (after === undefined) throw error;
     const message = errorMessage(error);
