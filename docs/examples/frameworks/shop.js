@@ -2,7 +2,7 @@
 import { tool } from "ai";
 import { z } from "zod";
 
-async function post(path, json) {
+export async function post(path, json) {
   const request = { method: "POST", body: JSON.stringify(json) };
   const response = await fetch(`${process.env.SHOP_URL}/${path}`, request);
   if (!response.ok) throw new Error(`The shop answers ${response.status}`);

@@ -5,6 +5,8 @@ export const ROOT = join(import.meta.dirname, "../../..");
 export const SOURCES = join(ROOT, "docs", "examples", "frameworks");
 /** Holds a copy of the sources, the installed packages and the logs. */
 export const FOLDER = join(ROOT, ".build", "frameworks");
+/** Holds another copy, in which the agents of the library replace the plain ones. */
+export const LIBRARY_FOLDER = join(FOLDER, "library");
 
 export interface Example {
   readonly name: string;
@@ -14,6 +16,8 @@ export interface Example {
   /** Words that the run appends to `command`, for programs that do not read `PORT`. */
   readonly portOption?: string;
   readonly needsHttp1?: true;
+  /** The agent runs in a handler of `stet-library`, and its model calls two tools at a time. */
+  readonly usesLibrary?: true;
 }
 
 const python = (name: string, module: string): Example => ({
@@ -22,7 +26,7 @@ const python = (name: string, module: string): Example => ({
   command: `hypercorn ${module}:app --bind localhost:9080`,
 });
 
-export const EXAMPLES: readonly Example[] = [
+const PLAIN: readonly Example[] = [
   { name: "vercel-ai", registry: "npm", command: "node node.js" },
   python("openai-agents", "openai_agent"),
   python("pydantic-ai", "pydantic_agent"),
@@ -41,4 +45,11 @@ export const EXAMPLES: readonly Example[] = [
     portOption: "--socket-addr http=127.0.0.1:$PORT",
     needsHttp1: true,
   },
+];
+
+export const EXAMPLES: readonly Example[] = [
+  ...PLAIN,
+  ...PLAIN.filter(({ registry }) => registry === "npm").map(
+    (example): Example => ({ ...example, name: `${example.name}-library`, usesLibrary: true }),
+  ),
 ];

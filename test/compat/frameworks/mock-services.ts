@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { modelApiOf, type Reply } from "./model-apis.ts";
 
 export interface HeldRequest {
-  /** "model 1" for the first turn of a conversation and so on, or the path, such as "shop/find". */
+  /** "model after 2" if the conversation has two results of tools, or a path, such as "shop/find". */
   readonly name: string;
   readonly body: string;
   /** The shop answers with a string, and the model with a `Reply`. */
@@ -45,7 +45,7 @@ export class MockServices {
     const path = request.url ?? "";
     const body = await text(request);
     const api = modelApiOf(path);
-    const name = api === undefined ? path.slice(1) : `model ${api.countToolResults(body) + 1}`;
+    const name = api === undefined ? path.slice(1) : `model after ${api.countToolResults(body)}`;
     const sendJson = (status: number, json: unknown) =>
       response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(json));
     this.requests.push(name);

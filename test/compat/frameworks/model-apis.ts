@@ -1,8 +1,9 @@
 /** The least of OpenAI's Responses API and of Gemini's `generateContent` that an agent needs. */
 import { randomUUID } from "node:crypto";
 
-/** The model either calls a tool for an order, or gives its final answer. */
-export type Reply = { readonly tool: string; readonly order: string } | { readonly text: string };
+/** The model either calls tools, each for an order, or gives its final answer. */
+export type Reply = readonly Part[];
+type Part = { readonly tool: string; readonly order: string } | { readonly text: string };
 
 export interface ModelApi {
   /** Counts the results of tools in the conversation of a request. */
@@ -15,9 +16,8 @@ const OPENAI: ModelApi = {
     const { input } = JSON.parse(request) as { readonly input: readonly { type?: string }[] };
     return input.filter(({ type }) => type === "function_call_output").length;
   },
-  encode(reply) {
-    const id = randomUUID();
-    const item =
+  encode(parts) {
+    const itemOf = (reply: Part) =>
       "text" in reply
         ? {
             type: "message",
@@ -26,18 +26,22 @@ const OPENAI: ModelApi = {
           }
         : {
             type: "function_call",
-            call_id: `call_${id}`,
+            call_id: `call_${randomUUID()}`,
             name: reply.tool,
             arguments: JSON.stringify({ order: reply.order }),
           };
     return {
-      id: `resp_${id}`,
+      id: `resp_${randomUUID()}`,
       object: "response",
       created_at: Math.floor(Date.now() / 1_000),
       model: "gpt-5-mini",
       status: "completed",
-      output: [{ id: `item_${id}`, status: "completed", ...item }],
-      parallel_tool_calls: false,
+      output: parts.map((part) => ({
+        id: `item_${randomUUID()}`,
+        status: "completed",
+        ...itemOf(part),
+      })),
+      parallel_tool_calls: parts.length > 1,
       tool_choice: "auto",
       tools: [],
       usage: {
@@ -57,13 +61,13 @@ const GEMINI: ModelApi = {
     return contents.flatMap(({ parts }) => parts).filter((part) => "functionResponse" in part)
       .length;
   },
-  encode(reply) {
-    const part =
+  encode(parts) {
+    const partOf = (reply: Part) =>
       "text" in reply
         ? { text: reply.text }
         : { functionCall: { name: reply.tool, args: { order: reply.order } } };
     return {
-      candidates: [{ content: { role: "model", parts: [part] }, finishReason: "STOP" }],
+      candidates: [{ content: { role: "model", parts: parts.map(partOf) }, finishReason: "STOP" }],
       usageMetadata: { promptTokenCount: 1, candidatesTokenCount: 1, totalTokenCount: 2 },
     };
   },

@@ -6,7 +6,7 @@ import { delimiter, dirname, join, relative } from "node:path";
 import process from "node:process";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
-import { EXAMPLES, type Example, FOLDER, ROOT } from "./examples.ts";
+import { EXAMPLES, type Example, FOLDER, LIBRARY_FOLDER, ROOT } from "./examples.ts";
 import { MockServices } from "./mock-services.ts";
 import { runScenario } from "./scenario.ts";
 
@@ -45,7 +45,7 @@ function start(example: Example, port: number, mockUrl: string, logFile: string)
   const command = `${example.command.replace("9080", "$PORT")} ${example.portOption ?? ""}`;
   const log = openSync(logFile, "w");
   const child = spawn("sh", ["-c", command], {
-    cwd: FOLDER,
+    cwd: example.usesLibrary ? LIBRARY_FOLDER : FOLDER,
     env,
     stdio: ["ignore", log, log],
     detached: true,

@@ -1,14 +1,15 @@
 // `make frameworks`: the agents of `docs/frameworks.md` repeat no recorded step.
 
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
+import description from "../../../package.json" with { type: "json" };
 import { runOnLoopback } from "../../fixtures/loopback.ts";
 import { explainUsage, readFlags, UsageError } from "../../fixtures/usage-error.ts";
-import { EXAMPLES, type Example, FOLDER, SOURCES } from "./examples.ts";
+import { EXAMPLES, type Example, FOLDER, LIBRARY_FOLDER, ROOT, SOURCES } from "./examples.ts";
 
 const INSTALL_TIMEOUT_MS = 900_000;
 const PROGRESS_INTERVAL_MS = 10_000;
@@ -62,7 +63,21 @@ async function main(): Promise<number> {
     console.log(`FAILED  ${registry} has not installed the packages`);
     return 1;
   }
+  cpSync(SOURCES, LIBRARY_FOLDER, { recursive: true, filter });
+  addLibrary();
   return runOnLoopback([join(import.meta.dirname, "on-loopback.ts"), ...names]);
+}
+
+/** The lock file cannot name the library, since each build changes its package. */
+function addLibrary(): void {
+  cpSync(join(SOURCES, "library-agent.js"), join(LIBRARY_FOLDER, "agent.js"));
+  // Without it, Bun and esbuild follow the checkout's `paths` to the library's sources.
+  writeFileSync(join(LIBRARY_FOLDER, "tsconfig.json"), "{}");
+  const folder = join(LIBRARY_FOLDER, "node_modules", "stet-library");
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  const packed = join(ROOT, ".build", "library", `stet-library-${description.version}.tgz`);
+  execFileSync("tar", ["-xzf", packed, "--strip-components=1", "-C", folder]);
 }
 
 /** Installs only if the pins have changed. Returns false if the installation fails. */

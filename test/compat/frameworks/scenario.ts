@@ -20,6 +20,8 @@ const WAIT_MS_MAX = 120_000;
 const POLL_MS = 100;
 /** Longer than Bun's default idle timeout. */
 const SLOW_ANSWER_MS = 15_000;
+/** A tool goes on for this long after the one beside it has failed. */
+const BESIDE_MS = 1_000;
 
 interface Setup {
   readonly example: Example;
@@ -35,25 +37,38 @@ interface Setup {
 export async function runScenario(setup: Setup): Promise<void> {
   const { node, mock, report } = setup;
   const [order, status, receipt, text] = [randomUUID(), randomUUID(), randomUUID(), randomUUID()];
+  const { usesLibrary } = setup.example;
+  const model = (turn: number) => `model after ${(turn - 1) * (usesLibrary ? 2 : 1)}`;
+  const [other, first, second] = [randomUUID(), randomUUID(), randomUUID()];
+  const beside = usesLibrary ? [{ tool: "find_order", order: other }] : [];
+  const found = usesLibrary ? [status, first, second] : [status];
   report("starting");
   await register(setup);
   const sent = await request(`${node.ingress}/Support/answer/send`, "Refund my order");
   const { invocationId } = sent as { readonly invocationId: string };
 
   report("the model is slow, and then fails");
-  const slow = await next(setup, "model 1");
+  const slow = await next(setup, model(1));
   await sleep(SLOW_ANSWER_MS);
-  slow.answer({ tool: "find_order", order });
+  slow.answer([{ tool: "find_order", order }, ...beside]);
+  if (usesLibrary) {
+    report("a tool fails beside one that still runs");
+    const running = await takeBeside(setup, other);
+    (await next(setup, "shop/find", order)).fail();
+    await sleep(BESIDE_MS);
+    running.answer(first);
+  }
   (await next(setup, "shop/find", order)).answer(status);
-  (await failOnce(setup, "model 2", status)).answer({ tool: "refund", order });
+  (await failOnce(setup, model(2), status)).answer([{ tool: "refund", order }, ...beside]);
 
   report("kill -9 while the agent is suspended");
+  if (usesLibrary) (await takeBeside(setup, other)).answer(second);
   const question = await next(setup, "shop/ask", order);
   question.answer("asked");
   // Over HTTP/1.1, a handler is also suspended for a moment after each step.
   await until(setup, "the question is recorded and the agent is suspended", async () => {
     const sql = "SELECT 1 FROM sys_journal WHERE entry_type = 'Notification: Run'";
-    if ((await query(node, sql)).length < 4) return false;
+    if ((await query(node, sql)).length < 4 + 2 * beside.length) return false;
     return (await query(node, "SELECT status FROM sys_invocation"))[0]?.["status"] === "suspended";
   });
   await node.end("SIGKILL");
@@ -65,11 +80,11 @@ export async function runScenario(setup: Setup): Promise<void> {
   (await failOnce(setup, "shop/refund", order)).answer(receipt);
 
   report("kill -9 while the model answers");
-  const interrupted = await next(setup, "model 3", status, receipt);
+  const interrupted = await next(setup, model(3), ...found, receipt);
   await node.end("SIGKILL");
-  interrupted.answer({ text: "This answer is never recorded." });
+  interrupted.answer([{ text: "This answer is never recorded." }]);
   await restart(node);
-  (await next(setup, "model 3", status, receipt)).answer({ text });
+  (await next(setup, model(3), ...found, receipt)).answer([{ text }]);
 
   const count = mock.requests.length;
   deepStrictEqual(await request(`${node.ingress}/restate/invocation/${invocationId}/attach`), text);
@@ -98,6 +113,14 @@ async function next(setup: Setup, name: string, ...values: string[]): Promise<He
   ok(taken?.name === name, `Expected the request "${name}", but got "${taken?.name}"`);
   for (const value of values) ok(taken.body.includes(value), `${value} is not in ${taken.body}`);
   return taken;
+}
+
+/** Waits until two tools run at once, and takes the request of the one for this order. */
+async function takeBeside(setup: Setup, order: string): Promise<HeldRequest> {
+  const { held } = setup.mock;
+  await until(setup, "two tools run at once", () => held.length > 1);
+  if (!held[0]?.body.includes(order)) held.reverse();
+  return await next(setup, "shop/find", order);
 }
 
 /** Fails a request and returns its retry, which must come from Stet and not from a client. */
