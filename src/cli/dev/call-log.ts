@@ -39,7 +39,7 @@ const CHARACTERS_MAX = 400;
 export class CallLog {
   readonly #options: CallLogOptions;
   readonly #reported = new Map<InvocationId, ReportedState>();
-  /** Pairs of handler and error code whose advice was printed, so that it is printed only once. */
+  /** The advice that was printed for each handler, so that it is printed only once. */
   readonly #advised = new Set<string>();
   readonly #reader: ReturnType<InvocationChanges["subscribe"]>;
 
@@ -101,11 +101,14 @@ export class CallLog {
 
   #advise(
     id: InvocationId,
-    { target: { service, handler }, failureCode }: InvocationProgress,
+    { target: { service, handler }, failureCode, failure }: InvocationProgress,
   ): void {
     // An unreachable service gets a separate warning, and needs no advice here.
-    const advice = failureCode === UNREACHABLE_CODE ? undefined : adviceForAttempt(failureCode);
-    const subject = `${service}/${handler} ${failureCode}`;
+    const advice =
+      failureCode === UNREACHABLE_CODE
+        ? undefined
+        : adviceForAttempt(failureCode, failure?.message);
+    const subject = `${service}/${handler} ${failureCode} ${advice}`;
     if (advice === undefined || this.#advised.has(subject)) return;
     this.#advised.add(subject);
     this.#options.print(`  What to do (${failureCode}): ${advice}`);

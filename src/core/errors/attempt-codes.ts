@@ -104,16 +104,28 @@ export const ATTEMPT_CODES = {
   },
 } as const satisfies Readonly<Record<string, AttemptCode>>;
 
-/** Returns the advice for a failed attempt's error code, or undefined if the code is unknown. */
-export function adviceForAttempt(code: string | undefined): string | undefined {
+/** The TypeScript SDK throws this when a handler waits for two of its promises natively. */
+const PARALLEL_AWAITS = "awaitNext already pending";
+const PARALLEL_AWAITS_ADVICE =
+  "The handler awaits two promises of the SDK at once, as with Promise.all or two async " +
+  "functions. Write RestatePromise.all, allSettled, race or any over the SDK's own promises, or " +
+  "define the service with stet-library, where ordinary async code works";
+
+/** Returns the advice for a failed attempt, or undefined if its error code is unknown. */
+export function adviceForAttempt(code: string | undefined, message = ""): string | undefined {
+  if (code === "RT0007" && message.includes(PARALLEL_AWAITS)) return PARALLEL_AWAITS_ADVICE;
   const known: Readonly<Record<string, AttemptCode | undefined>> = ATTEMPT_CODES;
   return code === undefined ? undefined : known[code]?.advice;
 }
 
 /**
- * Returns the advice to show next to an attempt's error. An error that the handler threw gets none,
- * because its message says enough.
+ * Returns the advice to show next to an attempt's error. An error that the handler's own code threw
+ * gets none, because its message says enough.
  */
-export function adviceUnlessHandlerError(code: string | undefined): string | undefined {
-  return code === "RT0007" ? undefined : adviceForAttempt(code);
+export function adviceUnlessHandlerError(
+  code: string | undefined,
+  message: string | undefined,
+): string | undefined {
+  const advice = adviceForAttempt(code, message);
+  return advice === ATTEMPT_CODES.RT0007.advice ? undefined : advice;
 }

@@ -255,7 +255,7 @@ export function attemptFailureView(
   const { failure, relatedCommandIndex, relatedCommandName, relatedCommandType } = cause;
   return {
     ...failureView(failure),
-    advice: adviceUnlessHandlerError(cause.documentedCode),
+    advice: adviceUnlessHandlerError(cause.documentedCode, failure.message),
     step_index: steps.entryIndexOf(relatedCommandIndex),
     step: relatedCommandName || relatedCommandType || null,
   };

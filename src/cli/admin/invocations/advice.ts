@@ -4,15 +4,15 @@ import type { InvocationRow } from "./invocation-row.ts";
 const FAILING = ["backing-off", "paused"];
 
 /**
- * Returns a line of advice for each distinct error code among the failing or paused invocations,
+ * Returns each distinct line of advice for the failing or paused invocations,
  * except for errors thrown by the handler. Invocations in other states are ignored, since they keep
  * their last error code after they recover.
  */
 export function adviceOnFailures(rows: readonly InvocationRow[]): readonly string[] {
   const failing = rows.filter(({ status }) => FAILING.includes(status));
-  const codes = new Set(failing.map((row) => row.last_failure_error_code));
-  return [...codes].flatMap((code) => {
-    const advice = adviceUnlessHandlerError(code);
+  const lines = failing.flatMap(({ last_failure_error_code: code, last_failure: message }) => {
+    const advice = adviceUnlessHandlerError(code, message);
     return advice === undefined ? [] : [`What to do (${code}): ${advice}.`];
   });
+  return [...new Set(lines)];
 }

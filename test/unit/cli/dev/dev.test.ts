@@ -134,11 +134,15 @@ test("a line says how long a call took, or what follows", () => {
 });
 
 /** What is printed of two calls, one after the other, whose attempts failed alike. */
-async function readLines(failureCode: string, isRestarting: boolean): Promise<readonly string[]> {
+async function readLines(
+  failureCode: string,
+  isRestarting: boolean,
+  message = "Other steps:\n  charge != check",
+): Promise<readonly string[]> {
   const lines: string[] = [];
   const news = [["inv_1"], ["inv_2"], undefined];
   const target = { serviceType: "service", service: "Order", handler: "place" };
-  const failure = { code: 570, message: "Other steps:\n  charge != check" };
+  const failure = { code: 570, message };
   const progress = { target, state: "backing-off", attemptCount: 1, createdAtMs: 0, failure };
   const isRead = Promise.withResolvers<void>();
   const partitions = {
@@ -174,6 +178,12 @@ test("what to do about a failure is said once for a handler", async () => {
     "  stet invocations kill --yes inv_1 && stet invocations restart-as-new --yes inv_1",
     FAILED,
   ]);
+});
+
+test("a handler that awaits two promises of the SDK at once learns what to write", async () => {
+  const [, advice] = await readLines("RT0007", false, "awaitNext already pending");
+
+  expect(advice).toMatch(/What to do .*RestatePromise\.all.*stet-library/);
 });
 
 test("calls that wait while a change is started are no failures", async () => {
