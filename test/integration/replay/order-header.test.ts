@@ -1,12 +1,17 @@
-// The node tells each attempt the order of its journal. `ways-in/` checks the other ways in.
+// The node tells each attempt the order of its journal, also with encryption. `ways-in/` checks the other ways in.
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { createEndpointHandler } from "@restatedev/restate-sdk/fetch";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import * as stet from "#libraries/handlers/index";
 import { TestServer } from "#libraries/testing/index";
+import { DataDirectory } from "../../../cluster/membership/data-directory.ts";
 import { askAdmin } from "../../compat/kafka/admin-calls.ts";
 import { problemsOf, replayWith, rowsOf } from "./recording.ts";
 
@@ -75,7 +80,16 @@ let server: TestServer;
 const deployments = new DisposableStack();
 
 beforeAll(async () => {
-  server = await TestServer.start({ services: [plain, expiring], logger: () => undefined });
+  const folder = mkdtempSync(join(tmpdir(), "stet-order-"));
+  deployments.defer(() => rmSync(folder, { recursive: true }));
+  const key = join(folder, "master.key");
+  writeFileSync(key, randomBytes(32).toString("base64"), { mode: 0o600 });
+  const settings = { STET_ENCRYPTION__MASTER_KEY_FILE: key };
+  server = await TestServer.start({
+    services: [plain, expiring],
+    settings,
+    logger: () => undefined,
+  });
 });
 afterAll(async () => {
   await server.stop();
@@ -129,6 +143,17 @@ test("a caller cannot set the header, and a handler cannot forward it", async ()
   expect(await post("Plain/declared", { [HEADER]: "1" })).toBe("2");
   expect(await post("Plain/undeclared", { [HEADER]: "2" })).toBe("none");
   expect(await post("Plain/forward")).toBe("none");
+});
+
+test("until the upgrade is finished, no call gets an order, which 0.5.0 would lose", async () => {
+  const format = vi.spyOn(DataDirectory.prototype, "formatVersion", "get").mockReturnValue(6);
+  onTestFinished(() => format.mockRestore());
+
+  await using old = await TestServer.start({ services: [plain], logger: () => undefined });
+
+  expect(await (await fetch(`${old.baseUrl()}/Plain/declared`, { method: "POST" })).json()).toBe(
+    "none",
+  );
 });
 
 test("batches, delayed calls, expiry handlers and long journals get the order", async () => {
