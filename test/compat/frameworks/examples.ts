@@ -7,6 +7,7 @@ export const SOURCES = join(ROOT, "docs", "examples", "frameworks");
 export const FOLDER = join(ROOT, ".build", "frameworks");
 /** Holds another copy, in which the agents of the library replace the plain ones. */
 export const LIBRARY_FOLDER = join(FOLDER, "library");
+export const LIBRARY_WHEEL = join(LIBRARY_FOLDER, "stet.whl");
 
 export interface Example {
   readonly name: string;
@@ -18,6 +19,8 @@ export interface Example {
   readonly needsHttp1?: true;
   /** The agent runs in a handler of `stet-library`, and its model calls two tools at a time. */
   readonly usesLibrary?: true;
+  /** The SDK's integration runs a model's tool calls one after the other. */
+  readonly runsToolsInTurn?: true;
 }
 
 const python = (name: string, module: string): Example => ({
@@ -28,10 +31,10 @@ const python = (name: string, module: string): Example => ({
 
 const PLAIN: readonly Example[] = [
   { name: "vercel-ai", registry: "npm", command: "node node.js" },
-  python("openai-agents", "openai_agent"),
+  { ...python("openai-agents", "openai_agent"), runsToolsInTurn: true },
   python("pydantic-ai", "pydantic_agent"),
-  python("google-adk", "adk_agent"),
-  python("langchain", "langchain_agent"),
+  { ...python("google-adk", "adk_agent"), runsToolsInTurn: true },
+  { ...python("langchain", "langchain_agent"), runsToolsInTurn: true },
   {
     name: "deno",
     registry: "npm",
@@ -49,7 +52,7 @@ const PLAIN: readonly Example[] = [
 
 export const EXAMPLES: readonly Example[] = [
   ...PLAIN,
-  ...PLAIN.filter(({ registry }) => registry === "npm").map(
+  ...PLAIN.map(
     (example): Example => ({ ...example, name: `${example.name}-library`, usesLibrary: true }),
   ),
 ];

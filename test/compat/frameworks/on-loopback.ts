@@ -6,7 +6,7 @@ import { delimiter, dirname, join, relative } from "node:path";
 import process from "node:process";
 import { findFreePorts } from "../../fixtures/free-ports.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
-import { EXAMPLES, type Example, FOLDER, LIBRARY_FOLDER, ROOT } from "./examples.ts";
+import { EXAMPLES, type Example, FOLDER, LIBRARY_FOLDER, LIBRARY_WHEEL, ROOT } from "./examples.ts";
 import { MockServices } from "./mock-services.ts";
 import { runScenario } from "./scenario.ts";
 
@@ -35,6 +35,7 @@ function start(example: Example, port: number, mockUrl: string, logFile: string)
     PATH: [...folders, dirname(process.execPath), process.env["PATH"]].join(delimiter),
     HOME: join(FOLDER, "home"),
     NO_COLOR: "1",
+    PYTHONPATH: LIBRARY_WHEEL,
     PORT: String(port),
     SHOP_URL: `${mockUrl}/shop`,
     OPENAI_BASE_URL: `${mockUrl}/openai`,

@@ -2,14 +2,30 @@
 
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import description from "../../../package.json" with { type: "json" };
 import { runOnLoopback } from "../../fixtures/loopback.ts";
 import { explainUsage, readFlags, UsageError } from "../../fixtures/usage-error.ts";
-import { EXAMPLES, type Example, FOLDER, LIBRARY_FOLDER, ROOT, SOURCES } from "./examples.ts";
+import {
+  EXAMPLES,
+  type Example,
+  FOLDER,
+  LIBRARY_FOLDER,
+  LIBRARY_WHEEL,
+  ROOT,
+  SOURCES,
+} from "./examples.ts";
 
 const INSTALL_TIMEOUT_MS = 900_000;
 const PROGRESS_INTERVAL_MS = 10_000;
@@ -64,19 +80,32 @@ async function main(): Promise<number> {
     return 1;
   }
   cpSync(SOURCES, LIBRARY_FOLDER, { recursive: true, filter });
-  addLibrary();
+  addLibraries();
   return runOnLoopback([join(import.meta.dirname, "on-loopback.ts"), ...names]);
 }
 
-/** The lock file cannot name the library, since each build changes its package. */
-function addLibrary(): void {
+/** No lock file can name the libraries, since each build changes their packages. */
+function addLibraries(): void {
+  const packages = join(ROOT, ".build", "library");
+  const wheel = `stet_library-${description.version}-py3-none-any.whl`;
+  cpSync(join(packages, wheel), LIBRARY_WHEEL);
+  for (const file of globSync(join(LIBRARY_FOLDER, "*_agent.py"))) {
+    const [before, after] = readFileSync(file, "utf8").split(
+      'support = restate.Service("Support")',
+    );
+    if (after === undefined) throw new Error(`${file} defines no service "Support"`);
+    writeFileSync(
+      file,
+      `${before}import stet\nsupport = stet.Service("Support", scope="none")${after}`,
+    );
+  }
   cpSync(join(SOURCES, "library-agent.js"), join(LIBRARY_FOLDER, "agent.js"));
   // Without it, Bun and esbuild follow the checkout's `paths` to the library's sources.
   writeFileSync(join(LIBRARY_FOLDER, "tsconfig.json"), "{}");
   const folder = join(LIBRARY_FOLDER, "node_modules", "stet-library");
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  const packed = join(ROOT, ".build", "library", `stet-library-${description.version}.tgz`);
+  const packed = join(packages, `stet-library-${description.version}.tgz`);
   execFileSync("tar", ["-xzf", packed, "--strip-components=1", "-C", folder]);
 }
 

@@ -50,16 +50,16 @@ export async function runScenario(setup: Setup): Promise<void> {
   report("the model is slow, and then fails");
   const slow = await next(setup, model(1));
   await sleep(SLOW_ANSWER_MS);
-  slow.answer([{ tool: "find_order", order }, ...beside]);
-  if (usesLibrary) {
+  slow.answer([...beside, { tool: "find_order", order }]);
+  const running = usesLibrary && (await takeBeside(setup, other));
+  if (runsToolsAtOnce(setup.example)) {
     report("a tool fails beside one that still runs");
-    const running = await takeBeside(setup, other);
     (await next(setup, "shop/find", order)).fail();
     await sleep(BESIDE_MS);
-    running.answer(first);
   }
+  if (running) running.answer(first);
   (await next(setup, "shop/find", order)).answer(status);
-  (await failOnce(setup, model(2), status)).answer([{ tool: "refund", order }, ...beside]);
+  (await failOnce(setup, model(2), status)).answer([...beside, { tool: "refund", order }]);
 
   report("kill -9 while the agent is suspended");
   if (usesLibrary) (await takeBeside(setup, other)).answer(second);
@@ -115,10 +115,14 @@ async function next(setup: Setup, name: string, ...values: string[]): Promise<He
   return taken;
 }
 
-/** Waits until two tools run at once, and takes the request of the one for this order. */
+function runsToolsAtOnce({ usesLibrary, runsToolsInTurn }: Example): boolean {
+  return usesLibrary === true && runsToolsInTurn !== true;
+}
+
+/** Takes the request of the first of two tools, once the second runs too where it can. */
 async function takeBeside(setup: Setup, order: string): Promise<HeldRequest> {
   const { held } = setup.mock;
-  await until(setup, "two tools run at once", () => held.length > 1);
+  if (runsToolsAtOnce(setup.example)) await until(setup, "two tools run", () => held.length > 1);
   if (!held[0]?.body.includes(order)) held.reverse();
   return await next(setup, "shop/find", order);
 }
