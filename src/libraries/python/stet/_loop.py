@@ -35,8 +35,8 @@ _FOREIGN_CANCEL = (
     "Instead of asyncio.timeout, give the step a timeout, or use restate.select with a sleep"
 )
 _RANDOM_ORDER = (
-    "asyncio.as_completed starts the coroutines of a generator or a set in random order, so in a "
-    "replay a step could get the result of another. Give it a list, or use stet.as_completed"
+    "asyncio.as_completed starts the coroutines of a set or an iterator in random order, so in a "
+    "replay a step could get the result of another. Give it a list"
 )
 _USE_IN_RUN = "The action of a run has used the context. A replay skips the action, and then fails"
 _logger = logging.getLogger("stet.loop")
@@ -67,7 +67,7 @@ class Owner(Protocol):
     is_in_operation: bool
 
     def begin(self) -> bool:
-        """Begins and stops operations as the handler has asked. Returns false if there are none."""
+        """Begins and stops operations as the handler has asked. Returns true if code may now run."""
 
     def cancel(self) -> None:
         """Is called before any future of the SDK learns of a cancellation."""
@@ -178,6 +178,9 @@ class Loop:
     def add(self, wait: Wait) -> None:
         self._waits[wait] = None
 
+    def awaits(self, wait: Wait | None) -> bool:
+        return wait in self._waits
+
     def forget(self, wait: Wait | None) -> None:
         if wait is not None:
             self._waits.pop(wait, None)
@@ -222,6 +225,8 @@ class Loop:
             return
         self.end = end
         self.closed.set_result(None)
+        if end is not None and not self._is_hosted:
+            self._sdk.unwrap_end()
         self._sdk.wake()
         for turn in self._turns.values():
             turn.set_result(None)
@@ -235,8 +240,8 @@ class Loop:
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         wait = Wait(
             handles,
-            on_ready=lambda: future.done() or future.set_result(None),
-            on_cancel=lambda: future.done() or future.set_exception(cancellation()),
+            on_ready=lambda: None if future.done() else future.set_result(None),
+            on_cancel=lambda: None if future.done() else future.set_exception(cancellation()),
             needs_all=needs_all,
         )
         if self.admits():
