@@ -56,7 +56,7 @@ const expiring = restate.object({
 
 /** Its journal and its result differ between the orders, since only one lets a fast branch go on. */
 function branchesOf(name: string) {
-  const work = async (context: stet.Context<undefined>) => {
+  const work = async (context: stet.Context<string | undefined>) => {
     const ends: string[] = [];
     const branch = async (speed: string, ms: number) => {
       await context.step(speed, () => new Promise((resolve) => setTimeout(resolve, ms)));

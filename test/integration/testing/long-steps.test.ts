@@ -1,9 +1,11 @@
 // The heartbeats and numbers of steps, in a test server with the default timeouts.
 import { setTimeout as sleep } from "node:timers/promises";
+import { PauseError } from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import * as stet from "#libraries/handlers/index";
 import { TestServer } from "#libraries/testing/index";
+import { askAdmin } from "../../compat/kafka/admin-calls.ts";
 import { transcribe, transcribed } from "./library-manual.ts";
 
 let script: (context: stet.Context<string | undefined>) => Promise<unknown>;
@@ -109,4 +111,20 @@ test("the manual's step changes to another provider", async () => {
   await play((context) => transcribe(context, ["one", "two"]));
 
   expect(transcribed).toEqual(["one", "two"]);
+});
+
+test("a step that records its retries still lets a PauseError pause its call", async () => {
+  let starts = 0;
+  const pause = () => {
+    starts++;
+    throw new PauseError("ask an operator");
+  };
+  script = (context) => context.step("work", pause, { maxRetryAttempts: 3 });
+
+  const sent = await server.ingress.scope("acme").serviceSendClient(worker).play();
+
+  const view = () =>
+    askAdmin(server.adminAPIBaseUrl(), `GET /stet/invocations/${sent.invocationId}`);
+  await expect.poll(view).toMatchObject({ state: "paused" });
+  expect(starts).toBe(1);
 });
