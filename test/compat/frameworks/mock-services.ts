@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { modelApiOf, type Reply } from "./model-apis.ts";
 
 export interface HeldRequest {
-  /** "model after 2" if the conversation has two results of tools, or a path, such as "shop/find". */
+  /** "model after 2" for a conversation with two tool results, or a path, such as "shop/find". */
   readonly name: string;
   readonly body: string;
   /** The shop answers with a string, and the model with a `Reply`. */

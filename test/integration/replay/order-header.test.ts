@@ -1,4 +1,5 @@
-// The node tells each attempt the order of its journal, also with encryption. `ways-in/` checks the other ways in.
+// The node tells each attempt the order of its journal, also with encryption.
+// `ways-in/` checks the other ways in.
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -54,7 +55,7 @@ const expiring = restate.object({
   handlers: { archive: restate.handlers.object.exclusive(...noting("expiry")) },
 });
 
-/** Its journal and its result differ between the orders, since only one lets a fast branch go on. */
+/** Its journal and result show the order, since only the new one lets a fast branch go on. */
 function branchesOf(name: string) {
   const work = async (context: stet.Context<string | undefined>) => {
     const ends: string[] = [];

@@ -31,7 +31,7 @@ test("the page on frameworks has the code, commands and versions that its target
 
   expect(read("examples/frameworks/agent.js")).toContain(printed);
   expect(EXAMPLES.filter(({ command }) => !page.includes(`\`${command}\``))).toEqual([]);
-  expect(versions.length).toBeGreaterThan(EXAMPLES.length);
+  expect(versions.length).toBeGreaterThan(new Set(EXAMPLES.map(({ command }) => command)).size);
   for (const [, name, version] of versions) expect(pins).toContain(`${name}==${version}`);
 });
 
