@@ -5,6 +5,9 @@ export const ROOT = join(import.meta.dirname, "../../..");
 export const SOURCES = join(ROOT, "docs", "examples", "frameworks");
 /** Holds a copy of the sources, the installed packages and the logs. */
 export const FOLDER = join(ROOT, ".build", "frameworks");
+/** Holds another copy, in which the agents of the library replace the plain ones. */
+export const LIBRARY_FOLDER = join(FOLDER, "library");
+export const LIBRARY_WHEEL = join(LIBRARY_FOLDER, "stet.whl");
 
 export interface Example {
   readonly name: string;
@@ -14,6 +17,10 @@ export interface Example {
   /** Words that the run appends to `command`, for programs that do not read `PORT`. */
   readonly portOption?: string;
   readonly needsHttp1?: true;
+  /** The agent runs in a handler of `stet-library`, and its model calls two tools at a time. */
+  readonly usesLibrary?: true;
+  /** The SDK's integration runs a model's tool calls one after the other. */
+  readonly runsToolsInTurn?: true;
 }
 
 const python = (name: string, module: string): Example => ({
@@ -22,12 +29,12 @@ const python = (name: string, module: string): Example => ({
   command: `hypercorn ${module}:app --bind localhost:9080`,
 });
 
-export const EXAMPLES: readonly Example[] = [
+const PLAIN: readonly Example[] = [
   { name: "vercel-ai", registry: "npm", command: "node node.js" },
-  python("openai-agents", "openai_agent"),
+  { ...python("openai-agents", "openai_agent"), runsToolsInTurn: true },
   python("pydantic-ai", "pydantic_agent"),
-  python("google-adk", "adk_agent"),
-  python("langchain", "langchain_agent"),
+  { ...python("google-adk", "adk_agent"), runsToolsInTurn: true },
+  { ...python("langchain", "langchain_agent"), runsToolsInTurn: true },
   {
     name: "deno",
     registry: "npm",
@@ -41,4 +48,11 @@ export const EXAMPLES: readonly Example[] = [
     portOption: "--socket-addr http=127.0.0.1:$PORT",
     needsHttp1: true,
   },
+];
+
+export const EXAMPLES: readonly Example[] = [
+  ...PLAIN,
+  ...PLAIN.map(
+    (example): Example => ({ ...example, name: `${example.name}-library`, usesLibrary: true }),
+  ),
 ];
