@@ -178,13 +178,13 @@ export class Loop implements SdkListener {
     try {
       await this.#deliver();
       this.#isAfterIdle = false;
-      for (let turnMs = performance.now(); !this.#isOver; ) {
+      for (let turnMs = Date.now(); !this.#isOver; ) {
         const waits = this.#listWaits();
         if (waits.length === 0 && this.#fault === undefined) return this.#idle();
         if (!(await this.#advance(waits))) await this.#wait(waits);
-        else if (this.#isPatient || performance.now() - turnMs < TURN_MS_MAX) continue;
+        else if (this.#isPatient || Date.now() - turnMs < TURN_MS_MAX) continue;
         else await setImmediate();
-        turnMs = performance.now();
+        turnMs = Date.now();
       }
     } catch (error) {
       this.#fail(error);
