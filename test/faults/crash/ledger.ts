@@ -37,6 +37,7 @@ export class Ledger extends Checks {
   readonly #counted = new Map<string, CountedAddition[]>();
   readonly #grouped = new Map<string, GroupedCall>();
   readonly #stepValues = new Map<string, Set<string>>();
+  readonly #recorded: (readonly [operation: string, value: string])[] = [];
   readonly #fired = new Map<string, number>();
   readonly #delayed = new Map<string, number>();
   readonly #awakeables = new Map<string, PromiseWithResolvers<string>>();
@@ -98,12 +99,19 @@ export class Ledger extends Checks {
     return this.#awakeable(operation).promise;
   }
 
-  /** Checks that a recorded result is one that a step really produced. */
-  checkStep(operation: string, value: string): void {
-    const isKnown = this.#stepValues.get(operation)?.has(value) === true;
-    this.check("a recorded step result is one that a step returned", isKnown, () => {
-      return `${operation} returned ${value}, which no step produced`;
-    });
+  /** Notes a recorded result. On a busy machine, the report of its step can come later. */
+  addRecorded(operation: string, value: string): void {
+    this.#recorded.push([operation, value]);
+  }
+
+  /** Checks that each recorded result is one that a step really produced. */
+  checkSteps(): void {
+    for (const [operation, value] of this.#recorded.splice(0)) {
+      const isKnown = this.#stepValues.get(operation)?.has(value) === true;
+      this.check("a recorded step result is one that a step returned", isKnown, () => {
+        return `${operation} returned ${value}, which no step produced`;
+      });
+    }
   }
 
   /** Counters that were written to. */
@@ -177,7 +185,7 @@ export class Ledger extends Checks {
   checkGroups(): void {
     const calls = [...this.#grouped.values()];
     for (const { operation, mode, group, startedAtMs, run } of calls) {
-      this.checkStep(run.operation, run.value);
+      this.addRecorded(run.operation, run.value);
       const runner = this.#grouped.get(run.operation);
       const isShared = runner?.group === group && runner.run.value === run.value;
       const describe = () => `${operation} of ${group} got ${JSON.stringify({ run, runner })}`;

@@ -74,6 +74,7 @@ export class MixedLoad<Client extends Asker & { close(): void }> {
     ledger.check("every invocation ends", open === false, () => `${open}`);
     for (const counter of ledger.counters()) ledger.checkCounter(counter, await this.dump(counter));
     ledger.checkGroups();
+    ledger.checkSteps();
     ledger.checkFirings();
   }
 

@@ -204,7 +204,7 @@ export class Workload {
     this.#ledger.check("a workflow sees its promise", result?.answer === accepted[0], () => {
       return `${operation} was answered ${accepted[0]}, and ended with ${attached.text}`;
     });
-    if (result !== undefined) this.#ledger.checkStep(operation, result.first);
+    if (result !== undefined) this.#ledger.addRecorded(operation, result.first);
     const again = await this.#client.ask({ path: `${path}/run`, body });
     this.#ledger.check("a workflow runs once per key", again.status === 409, () => {
       return `a second run of ${operation} was answered ${again.status} ${again.text}`;
@@ -224,7 +224,7 @@ export class Workload {
     this.#ledger.expectAddition({ service: "LazyCounter", key }, `${operation}-late`);
     this.#ledger.expectFiring(`${operation}-late`, 0);
     const result = parse(answer) as { steps: string[] } | undefined;
-    for (const value of result?.steps ?? []) this.#ledger.checkStep(operation, value);
+    for (const value of result?.steps ?? []) this.#ledger.addRecorded(operation, value);
   }
 
   /** A call with an idempotency key; remembered for a later repetition. */
