@@ -1,4 +1,4 @@
-// An outage changes its form, or concerns only a few calls of a range. Nodes run under virtual time.
+// An outage changes its form, or concerns only a few calls of a range. Time is virtual.
 import { expect, test } from "vitest";
 import { TransportError } from "#runtime/invoker/transport/transport";
 import { BackedUpBank } from "./nodes/backed-up-bank.ts";

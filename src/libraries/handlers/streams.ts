@@ -9,6 +9,7 @@ import { JSON_SERDE } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import type {
   Draft,
+  RunStep,
   StreamEnd,
   StreamedStepOptions,
   StreamPage,
@@ -103,9 +104,8 @@ export function openStream<Message>(
       };
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
-      return scheduler.step(
-        limitedStep(context, options, (run) => streamedStep({ ...step, run }, draft)) as Operation<never>,
-      );
+      const create = (run: RunStep) => streamedStep({ ...step, run }, draft);
+      return scheduler.step(limitedStep(context, options, create) as Operation<never>);
     },
     append: (...messages) => tracked("append", messages),
     create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {

@@ -155,7 +155,7 @@ class Campaign {
   async #watch(ledger: Ledger, answered: Promise<string>): Promise<string[]> {
     const { node, patienceMs } = this.#options;
     const ended = new AbortController();
-    answered.catch(() => {}).then(() => ended.abort());
+    void answered.catch(() => {}).then(() => ended.abort());
     for (let waitedMs = 0; waitedMs < patienceMs; waitedMs += LOOK_MS) {
       await sleep(LOOK_MS, undefined, { signal: ended.signal }).catch(() => {});
       if (ended.signal.aborted) return [];

@@ -109,7 +109,7 @@ export const shop = stet.service({
           return context.step("conclude", () => ask(JSON.stringify(answers)));
         });
       } catch (error) {
-        if (error instanceof restate.CancelledError) await context.stream("status").append("stopped");
+        if (error instanceof restate.CancelledError) await context.stream("log").append("stopped");
         throw error;
       }
     },

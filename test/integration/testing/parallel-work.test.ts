@@ -53,7 +53,12 @@ function play(script: (context: stet.ObjectContext, work: Work) => Promise<unkno
     call.starts.push(name);
     return (action === undefined ? name : action(run as stet.StepRun)) as never;
   };
-  const call: Call = { script: (context) => script(context, work), starts: [], attempts: 0, id: "" };
+  const call: Call = {
+    script: (context) => script(context, work),
+    starts: [],
+    attempts: 0,
+    id: "",
+  };
   calls.set(key, call);
   return Object.assign(call, { result: server.client(agent, key, { scope: key }).play() });
 }
@@ -75,13 +80,21 @@ describe.concurrent("parallel work", () => {
   test("a step runs once beside a call of a service", async () => {
     const call = play((context, work) =>
       Promise.all([
-        context.step("mail", work("mail", () => sleep(200, "sent")), { maxRetryAttempts: 1 }),
+        context.step(
+          "mail",
+          work("mail", () => sleep(200, "sent")),
+          { maxRetryAttempts: 1 },
+        ),
         context.serviceClient(tools).echo(20),
         context.sleep(50).then(() => context.get("none")),
       ]),
     );
 
-    expect([await call.result, call.starts, call.attempts]).toEqual([["sent", 20, null], ["mail"], 1]);
+    expect([await call.result, call.starts, call.attempts]).toEqual([
+      ["sent", 20, null],
+      ["mail"],
+      1,
+    ]);
   });
 
   test("a catch undoes the booking beside the one that has failed", async () => {
@@ -135,7 +148,10 @@ describe.concurrent("parallel work", () => {
       const pages = [...Array(16).keys()].values();
       const lane = async () => {
         for (const page of pages) {
-          await context.step("fetch", work(`${page}`, () => (page === 0 ? held.promise : undefined)));
+          await context.step(
+            "fetch",
+            work(`${page}`, () => (page === 0 ? held.promise : undefined)),
+          );
         }
       };
       await Promise.all([lane(), lane(), lane(), lane()]);
@@ -166,7 +182,13 @@ describe.concurrent("parallel work", () => {
         await context.step("first", work("first"));
         return who === "a step" ? context.step("second", failOnce) : failOnce();
       };
-      return Promise.all([fast(), context.step("slow", work("slow", () => sleep(300, "slow")))]);
+      return Promise.all([
+        fast(),
+        context.step(
+          "slow",
+          work("slow", () => sleep(300, "slow")),
+        ),
+      ]);
     });
 
     expect(await call.result).toEqual(["second", "slow"]);
@@ -256,7 +278,8 @@ describe("a foreign await", () => {
   test("is harmless while nothing else is awaited, and at a branch's end", async () => {
     const call = play(async (context) => {
       await sleep(10);
-      const branch = (ms: number) => context.step("step", () => sleep(ms)).then(() => sleep(10, ms));
+      const branch = (ms: number) =>
+        context.step("step", () => sleep(ms)).then(() => sleep(10, ms));
       const results = await Promise.all([branch(0), branch(100)]);
       await Promise.race([context.step("fast", () => 1), context.sleep({ days: 1 })]);
       return sleep(10, results);
@@ -272,7 +295,10 @@ describe("a foreign await", () => {
   ])("before %s fails one attempt, which names it, and repeats no step", async (_, use) => {
     const call = play((context, work) =>
       Promise.all([
-        context.step("slow", work("slow", () => sleep(500, "slow"))),
+        context.step(
+          "slow",
+          work("slow", () => sleep(500, "slow")),
+        ),
         sleep(50).then(() => use(context)),
       ]),
     );

@@ -58,7 +58,7 @@ export class RetryQueue implements Deadline {
     return this.sources.values().reduce((sum, { count }) => sum + count, 0);
   }
 
-  /** True while the range's deployment is taken to be down, so that its early retries are probes. */
+  /** True while the range's deployment counts as down, so that its early retries are probes. */
   get isProbing(): boolean {
     return this.range.isDown && !this.#isBack;
   }
