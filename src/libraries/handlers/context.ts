@@ -3,7 +3,6 @@ import type * as restate from "@restatedev/restate-sdk/fetch";
 import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
-import type { Operation } from "#libraries/client/operation";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
 import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
@@ -129,7 +128,7 @@ function createFeatures(
     step<T>(name: string, action: PlainStep<T>["action"], given?: object) {
       const { serde, ...options }: { serde?: restate.Serde<T> } = given ?? {};
       const create = (run: RunStep) => plainStep(context, { name, action, serde }, run);
-      return scheduler.step(limitedStep(context, options, create) as Operation<never>, name);
+      return scheduler.step<never>((timed) => limitedStep(context, options, create, timed), name);
     },
     async stoppable(body) {
       const { rounds } = scheduler;

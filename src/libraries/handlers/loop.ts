@@ -2,18 +2,23 @@
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { type Context, TerminalError } from "@restatedev/restate-sdk/fetch";
+import { systemScheduler } from "#async/timers";
 import { rest } from "./rest.ts";
 import {
   type Future,
   handlesOf,
+  type Retry,
   type Sdk,
   type SdkListener,
   type SdkPromise,
   takeOver,
+  type Use,
 } from "./sdk-internals.ts";
 
 /** A long replay lets the other calls of its process run this often. */
 const TURN_MS_MAX = 50;
+/** A retry waits this long for the actions beside it, since one of them may wait for that retry. */
+const HOLD_MS_MAX = 60_000;
 const FOREIGN_AWAIT =
   "The handler used its context after it had awaited a timer, a request or the like, while it " +
   "still awaited a step, a call or a sleep. A replay could not repeat that order. Move that " +
@@ -76,13 +81,13 @@ export class Loop implements SdkListener {
   /** A run moves from `#announced` through `#due` to `#running`. */
   readonly #announced = new Map<number, Run>();
   readonly #due = new Set<number>();
-  readonly #running = new Set<number>();
+  readonly #running = new Map<number, Run>();
   /** A failure that ends the attempt waits here, or the actions beside it would run again. */
-  readonly #retries: (() => void)[] = [];
+  readonly #retries = new Map<number, Retry & { isStep: boolean; untilMs: number }>();
   /** The handler may use its context in all states but `waiting` and `failed`. */
   #state: "idle" | "delivering" | "waiting" | "failed" | "ended" = "delivering";
-  /** The names of the steps that followed the last foreign await directly. */
-  readonly #namesAfterIdle = new Set<string>();
+  /** These steps and kinds of writes have followed the last foreign await directly. */
+  readonly #usesAfterIdle = new Set<string | undefined>();
   #isAfterIdle = false;
   #fault: Fault | undefined;
   #hasWarned = false;
@@ -106,19 +111,20 @@ export class Loop implements SdkListener {
   /**
    * Returns whether the handler may change what it has written or awaits, since a replay does that
    * at the same point. If it may not, the attempt fails.
-   *
-   * @param name the name of the step that it begins
    */
-  admits(name?: string): boolean {
+  admits(use: Use = {}): boolean {
     if (this.#state === "ended") return true;
     if (this.#state === "idle") void this.#run();
     if (this.#state === "delivering") {
-      if (this.#isAfterIdle && name !== undefined) this.#namesAfterIdle.add(name);
-    } else if (this.action === undefined) this.#noteForeignAwait(name);
-    else {
-      this.#warn(USE_IN_RUN);
-      this.#sdk.wake();
+      if (this.#isAfterIdle && use.step !== undefined) this.#usesAfterIdle.add(use.step);
+      else if (this.#isAfterIdle && use.write !== undefined) this.#usesAfterIdle.add(use.write);
+      return this.#fault === undefined;
     }
+    this.#warn(this.action === undefined ? FOREIGN_AWAIT : USE_IN_RUN);
+    // What the handler awaits may depend on a write, and the plain SDK would make that too.
+    const isTolerated = this.#isPatient && use.isOneWay === true && this.#running.size === 0;
+    if (this.action === undefined && !isTolerated) this.#noteForeignAwait(use);
+    this.#sdk.wake();
     return this.#fault === undefined;
   }
 
@@ -150,8 +156,8 @@ export class Loop implements SdkListener {
     return this.#fault !== undefined;
   }
 
-  refuseWrite({ runName, isEnd }: Parameters<SdkListener["refuseWrite"]>[0]): Error | undefined {
-    if (!isEnd) return this.admits(runName) ? undefined : this.#fault?.error;
+  refuseWrite(use: Use): Error | undefined {
+    if (use.isEnd !== true) return this.admits(use) ? undefined : this.#fault?.error;
     if (this.#fault !== undefined && !this.#isOver) return this.#fault.error;
     this.#state = "ended";
     return undefined;
@@ -162,10 +168,11 @@ export class Loop implements SdkListener {
     this.#announced.set(handle, { loop: this, isStep: this.#owner.isInOperation, scope });
   }
 
-  onRunEnd(handle: number, retry?: () => void): void {
+  onRunEnd(handle: number, retry?: Retry): void {
+    const isStep = this.#running.get(handle)?.isStep === true;
     this.#running.delete(handle);
     if (retry === undefined) return;
-    this.#retries.push(retry);
+    this.#retries.set(handle, { ...retry, isStep, untilMs: Date.now() + HOLD_MS_MAX });
     // The SDK wakes a loop that runs. An idle one has to report the failure too.
     if (this.#state === "idle") this.#retry();
   }
@@ -231,7 +238,8 @@ export class Loop implements SdkListener {
   async #deliver(action?: () => unknown): Promise<void> {
     this.#state = "delivering";
     await action?.();
-    do await (this.#owner.isOldOrder ? setImmediate() : rest());
+    // The branches whose foreign awaits end in one turn go on together.
+    do await (this.#owner.isOldOrder || this.#isAfterIdle ? setImmediate() : rest());
     while (!this.#isOver && this.#fault === undefined && this.#owner.begin());
     if (!this.#isOver) this.#state = "waiting";
   }
@@ -239,49 +247,68 @@ export class Loop implements SdkListener {
   async #wait(waits: readonly Wait[]): Promise<void> {
     const handles = new Set(waits.flatMap((wait) => wait.handles));
     const isAwaited = (handle: number) => handles.has(handle);
-    if (!this.#running.values().some(isAwaited)) {
-      if (this.#retries.length > 0) return this.#retry();
-      if (this.#fault?.awaitsResult === false) {
-        this.#state = "failed";
-        return this.#fault.end();
-      }
+    this.#giveUpRetries(isAwaited);
+    const isBusy = this.#running.keys().some(isAwaited);
+    const [held] = this.#retries.values();
+    if (held !== undefined && (!isBusy || Date.now() >= held.untilMs)) return this.#retry();
+    if (!isBusy && this.#fault?.awaitsResult === false) {
+      this.#state = "failed";
+      return this.#fault.end();
     }
     await this.#sdk.flush();
-    const due = this.#retries.length > 0 ? [] : [...this.#due].filter(isAwaited);
+    const due = this.#retries.size > 0 ? [] : [...this.#due].filter(isAwaited);
     // The announcements leave the process first, since an action may block it.
     if (due.length > 0) await setImmediate();
     if (!this.#isOver) for (const handle of due) this.#start(handle);
+    const timer = held && systemScheduler.after(held.untilMs - Date.now(), this.#sdk.wake);
     await this.#sdk.nextEvent();
+    timer?.cancel();
     await rest();
   }
 
   #start(handle: number): void {
-    const run = this.#announced.get(handle) as Run;
+    // The handler may have made the run before it called `extend`.
+    const run = this.#announced.get(handle) ?? {
+      loop: this,
+      isStep: false,
+      scope: new AsyncResource("StetRun"),
+    };
     this.#announced.delete(handle);
     this.#due.delete(handle);
-    this.#running.add(handle);
+    this.#running.set(handle, run);
     run.scope.runInAsyncScope(() => actions.run(run, this.#sdk.startRun, handle));
   }
 
   #idle(): void {
     this.#state = "idle";
     this.#isAfterIdle = true;
-    this.#namesAfterIdle.clear();
+    this.#usesAfterIdle.clear();
     this.#retry();
     this.#sdk.flush().catch((error: unknown) => this.#fail(error));
   }
 
   #retry(): void {
-    for (const report of this.#retries.splice(0)) report();
+    if (this.#state === "idle") this.#giveUpRetries(() => false);
+    const retries = [...this.#retries.values()];
+    this.#retries.clear();
+    for (const { report } of retries) report();
   }
 
-  #noteForeignAwait(name: string | undefined): void {
+  /** A step that was cancelled or has run out of time needs no retry. */
+  #giveUpRetries(isAwaited: (handle: number) => boolean): void {
+    for (const [handle, { isStep, giveUp }] of this.#retries) {
+      if (isStep && !isAwaited(handle) && this.#retries.delete(handle)) giveUp();
+    }
+  }
+
+  #noteForeignAwait({ step, write }: Use): void {
     if (this.#fault !== undefined) return;
-    this.#warn(FOREIGN_AWAIT);
-    // Two steps of one name have raced for their place in the journal, and could swap in a retry.
+    // Two branches have raced for one place in the journal, and could swap in a retry.
+    const hasSteps = step !== undefined || this.#running.size + this.#due.size > 0;
+    const steps = step === undefined ? "branches" : `steps "${step}"`;
     const error =
-      name !== undefined && this.#namesAfterIdle.has(name)
-        ? new TerminalError(`Two steps "${name}" could get each other's result. ${FOREIGN_AWAIT}`)
+      hasSteps && this.#usesAfterIdle.has(step ?? write)
+        ? new TerminalError(`Two ${steps} could get each other's result. ${FOREIGN_AWAIT}`)
         : new Error(FOREIGN_AWAIT);
     this.#stop({ error, awaitsResult: this.#isPatient, end: () => this.#sdk.failAttempt(error) });
   }

@@ -4,13 +4,12 @@ import {
   CancelledError,
   type Context,
   type Duration,
-  TerminalError,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
 import { ORDER_HEADER } from "#core/model/library-order";
 import type { Operation } from "#libraries/client/operation";
 import { Loop, type LoopOwner } from "./loop.ts";
-import type { SdkPromise } from "./sdk-internals.ts";
+import { isTerminal, type SdkPromise } from "./sdk-internals.ts";
 
 /** The order that this library declares for new calls. Calls without one have that of 0.5.0. */
 export const ORDER = "2";
@@ -79,7 +78,7 @@ export class Rounds implements LoopOwner {
     try {
       return await handler();
     } catch (error) {
-      if (!(error instanceof TerminalError)) retried = new Error("The handler has failed");
+      if (!isTerminal(this.#context, error)) retried = new Error("The handler has failed");
       throw error;
     } finally {
       if (retried === undefined && !this.loop.hasFault) await this.#finishSteps();
@@ -89,7 +88,7 @@ export class Rounds implements LoopOwner {
 
   /** Adds a task to the next round. `name` is that of a step whose entries have nothing else. */
   start(task: Task, name?: string): Promise<unknown> {
-    if (this.#onQuiet === undefined && this.loop.admits(name)) this.#collected.push(task);
+    if (this.#onQuiet === undefined && this.loop.admits({ step: name })) this.#collected.push(task);
     return task.result.promise;
   }
 

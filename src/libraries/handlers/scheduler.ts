@@ -29,8 +29,11 @@ export class Scheduler {
   }
 
   /** @param name is given if it alone tells the step's journal entries from those of others */
-  step<T>(operation: Operation<T>, name?: string): Step<T> {
-    const task = new Task(operation, true);
+  step<T>(create: (hasTimeout: () => boolean) => Operation<unknown>, name?: string): Step<T> {
+    const task: Task = new Task(
+      create(() => task.deadlines.length > 0),
+      true,
+    );
     let started: Promise<T> | undefined;
     const start = () => (started ??= this.#start<T>(task, "A step", name));
     const orTimeout = (duration: Duration | number) =>

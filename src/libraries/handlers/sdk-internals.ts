@@ -3,7 +3,7 @@
  * loop of its own, and two of those fail side by side. So `takeOver` replaces that method on one
  * context, and shows its journal's writes to the caller. No other file may do either.
  */
-import { RestatePromise } from "@restatedev/restate-sdk/fetch";
+import { RestatePromise, TerminalError } from "@restatedev/restate-sdk/fetch";
 
 /** The package declares the same as its peer. */
 export const SDK_VERSION = "1.17.2";
@@ -22,6 +22,7 @@ export interface SdkPromise {
 interface Core {
   do_progress(future: Future): string | { readonly ExecuteRun: number };
   is_completed(handle: number): boolean;
+  propose_run_completion_failure(handle: number, failure: object): void;
 }
 
 interface Executor {
@@ -51,6 +52,26 @@ const CONTEXT_METHODS = [
   "promisesExecutor.externalProgressChannel.signal",
 ].map((path) => path.split("."));
 
+/** These writes give the handler nothing to await. */
+const ONE_WAY = /^sys_(set_state|clear_|send|complete_(awakeable|signal)|cancel)/;
+
+/** Something that a handler does with its context. A mere await has no member. */
+export interface Use {
+  /** The name of the run or step that it begins. */
+  readonly step?: string | undefined;
+  /** The kind of its journal entry. */
+  readonly write?: string;
+  readonly isOneWay?: boolean;
+  readonly isEnd?: boolean;
+}
+
+/** The failure of a run, which may end the attempt. */
+export interface Retry {
+  report(): void;
+  /** Records the failure as terminal instead. */
+  giveUp(): void;
+}
+
 /** What the SDK does with a context, as far as the loop has to know. */
 export interface SdkListener {
   onAwait(promise: SdkPromise): void;
@@ -58,11 +79,10 @@ export interface SdkListener {
    * Returns the error that forbids a write, if there is one. The SDK then writes nothing, and gives
    * the handler a promise that never ends.
    */
-  refuseWrite(write: { readonly runName?: string; readonly isEnd: boolean }): Error | undefined;
+  refuseWrite(use: Use): Error | undefined;
   /** The handler has announced a run whose result the journal lacks. */
   onRun(handle: number): void;
-  /** @param retry is set for a failure that may end the attempt, and reports it when called */
-  onRunEnd(handle: number, retry?: () => void): void;
+  onRunEnd(handle: number, retry?: Retry): void;
 }
 
 export interface Sdk {
@@ -95,10 +115,8 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
   };
   const write = (name: string, [first]: unknown[], call: () => unknown) => {
     const isEnd = name === "sys_end" || name.startsWith("sys_write_output");
-    const error = listener.refuseWrite({
-      isEnd,
-      ...(name === "sys_run" && { runName: `${first}` }),
-    });
+    const step = name === "sys_run" ? `${first}` : undefined;
+    const error = listener.refuseWrite({ step, write: name, isOneWay: ONE_WAY.test(name), isEnd });
     refusal = error ?? refusal;
     if (error !== undefined) throw error;
     const result = call() as { readonly handle: number; readonly replayed: boolean };
@@ -113,9 +131,14 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
         const call = (): unknown => member.apply(core, parameters);
         if (name.startsWith("sys_")) return write(name, parameters, call);
         if (!name.startsWith("propose_run_completion")) return call();
-        const mayRetry = name.includes("transient") && !isOnlyAttempt(parameters);
-        listener.onRunEnd(parameters[0] as number, mayRetry ? call : undefined);
-        return mayRetry ? undefined : call();
+        const [handle, message] = parameters as [number, string];
+        if (name.includes("transient") && !isOnlyAttempt(parameters)) {
+          const giveUp = () =>
+            core.propose_run_completion_failure(handle, { code: 500, message, metadata: [] });
+          return listener.onRunEnd(handle, { report: call, giveUp });
+        }
+        listener.onRunEnd(handle);
+        return call();
       };
     },
   });
@@ -138,6 +161,12 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
     wake: () => executor.externalProgressChannel.signal(),
     failAttempt: (error) => executor.errorCallback(error),
   };
+}
+
+/** The option `asTerminalError` can make any error terminal. */
+export function isTerminal(context: object, error: unknown): boolean {
+  const { asTerminalError } = context as { asTerminalError?(error: unknown): unknown };
+  return error instanceof TerminalError || asTerminalError?.(error) !== undefined;
 }
 
 export function handlesOf(future: Future): number[] {

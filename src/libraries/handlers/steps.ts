@@ -16,6 +16,9 @@ import { type PermitOptions, permitOf } from "./permits.ts";
 import { backingOff } from "./provider-errors.ts";
 import { runnerOf } from "./retries.ts";
 
+/** A step with a timeout makes as many attempts as Stet's default policy. */
+const TIMED_ATTEMPTS_MAX = 70;
+
 export type StepOptions<T, Unit extends string> = PermitOptions<T, Unit> &
   StepRetries &
   NoInfer<CostIsFor<Unit>>;
@@ -25,16 +28,20 @@ export function* limitedStep<T>(
   context: Context,
   options: PermitOptions<T, string> & StepRetries,
   create: (run: RunStep) => Operation<T>,
+  hasTimeout: () => boolean,
 ): Operation<T> {
   const { limit, cost, used, priority, maxWait, ...retries } = options;
   const { maxRetryAttempts, maxRetryDuration, initialRetryInterval, ...rest } = retries;
   const { maxRetryInterval, retryIntervalFactor, ...others } = rest;
   refuseUnknown(others, "A step");
   refuseUndefinedLimits(options, "A step");
+  // No timeout could end the back-off of a whole attempt.
+  const attempts = maxRetryAttempts ?? (hasTimeout() ? TIMED_ATTEMPTS_MAX : undefined);
+  const policy = { ...retries, ...(attempts !== undefined && { maxRetryAttempts: attempts }) };
   const permit = permitOf<T>(context, options);
   try {
     yield* permit.acquire();
-    const result = yield* create(runnerOf(context, retries, permit));
+    const result = yield* create(runnerOf(context, policy, permit));
     permit.settle(result);
     return result;
   } finally {

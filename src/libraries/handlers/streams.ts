@@ -105,7 +105,7 @@ export function openStream<Message>(
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
       const create = (run: RunStep) => streamedStep({ ...step, run }, draft);
-      return scheduler.step(limitedStep(context, options, create) as Operation<never>);
+      return scheduler.step<never>((timed) => limitedStep(context, options, create, timed));
     },
     append: (...messages) => tracked("append", messages),
     create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {

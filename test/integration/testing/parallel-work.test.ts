@@ -1,7 +1,7 @@
 // Ordinary async code in handlers of `stet-library`. `../parallel/` has the random programs.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import * as stet from "#libraries/handlers/index";
@@ -27,6 +27,10 @@ const tools = stet.service({
 });
 const agent = stet.object({
   name: "Parallel",
+  options: {
+    asTerminalError: (error) =>
+      error instanceof RangeError ? new restate.TerminalError(error.message) : undefined,
+  },
   handlers: {
     play: (context) => {
       const call = calls.get(context.key) as Call;
@@ -37,9 +41,19 @@ const agent = stet.object({
   },
 });
 
+const plain = restate.service({
+  name: "Plain",
+  handlers: {
+    early: (context: restate.Context) => {
+      const early = context.run("early", () => "early");
+      return Promise.all([early, stet.extend(context).step("late", () => "late")]);
+    },
+  },
+});
+
 let server: TestServer;
 beforeAll(async () => {
-  const services = [agent, tools, manual.chat, manual.shop];
+  const services = [agent, tools, plain, manual.chat, manual.shop];
   server = await TestServer.start({ services, logger: () => undefined });
 });
 afterAll(() => server.stop());
@@ -69,6 +83,7 @@ const cancel = ({ id }: Call) =>
   fetch(`${server.adminAPIBaseUrl()}/invocations/${id}/cancel`, { method: "PATCH" });
 const refuse = () => Promise.reject(new restate.TerminalError("refused"));
 const untilAborted = ({ signal }: stet.StepRun) => once(signal, "abort").then(() => "aborted");
+const backOff = () => Promise.reject(new restate.RetryableError("busy", { retryAfter: 1_800_000 }));
 const nameOf = (error: Error) => error.name;
 
 async function failuresOf({ id }: Call): Promise<string> {
@@ -264,6 +279,49 @@ describe.concurrent("parallel work", () => {
     expect(await call.result).toBe("CancelledError");
   });
 
+  test("a run that was made before extend runs", async () => {
+    expect(await server.client(plain).early()).toEqual(["early", "late"]);
+  });
+
+  test("an error that asTerminalError maps does not wait for a step that has lost", async () => {
+    const call = play(async (context) => {
+      await Promise.race([context.sleep(100), context.step("lost", untilAborted)]);
+      throw new RangeError("out of range");
+    });
+
+    await expect(call.result).rejects.toThrow("out of range");
+  });
+
+  test("a cancellation drops a retry that waits for the step beside it", async () => {
+    const call = play((context, work) =>
+      Promise.all([
+        context.step("busy", work("busy", backOff)),
+        context.step("long", untilAborted),
+      ]).catch(() => context.step("undo", () => "undone")),
+    );
+    await started(call, "busy");
+
+    await cancel(call);
+
+    expect([await call.result, call.attempts]).toEqual(["undone", 1]);
+  });
+
+  test("a timeout ends a step that backs off", async () => {
+    const call = play((context) => context.step("busy", backOff).orTimeout(500).catch(nameOf));
+
+    expect(await call.result).toBe("TimeoutError");
+  });
+
+  test("a retry comes although the step beside it waits for it", { timeout: 150_000 }, async () => {
+    const up = Promise.withResolvers<string>();
+    const start = () => (call.attempts === 1 ? Promise.reject(new Error("once")) : up.resolve("up"));
+    const call = play((context) =>
+      Promise.all([context.step("start", start), context.step("poll", () => up.promise)]),
+    );
+
+    expect(await call.result).toContain("up");
+  });
+
   test("the manual's example concludes", async () => {
     const shop = server.client(manual.shop, { scope: "investigates" });
 
@@ -322,13 +380,40 @@ describe("a foreign await", () => {
     expect(warned).toHaveBeenCalledWith(expect.stringMatching(`${call.id}: .*orTimeout`));
   });
 
-  test("before steps of one name fails the call, since a retry could swap their results", async () => {
-    const call = play((context) => {
-      const charge = (ms: number) =>
-        sleep(ms).then(() => context.step("charge", () => sleep(500, ms)));
-      return Promise.all([10, 100].map(charge));
+  test("of one turn lets all its branches go on together", async () => {
+    const call = play((context) =>
+      Promise.all([1, 2, 3].map((n) => setImmediate().then(() => context.step("item", () => n)))),
+    );
+
+    expect([await call.result, call.attempts]).toEqual([[1, 2, 3], 1]);
+  });
+
+  test("before the write that answers what is awaited does not hold its call up", async () => {
+    const call = play(async (context) => {
+      const { id, promise } = context.awakeable<string>();
+      const answer = promise.then((text) => text.toUpperCase());
+      await sleep(10);
+      context.resolveAwakeable(id, "yes");
+      return answer;
     });
 
-    await expect(call.result).rejects.toThrow(/Two steps \\?"charge\\?" could get each other/);
+    expect(await call.result).toBe("YES");
+  });
+
+  test.each([
+    ["steps of one name", () => undefined],
+    ["state, and then such steps", (context: stet.ObjectContext) => context.get("price")],
+  ])("before %s fails the call, since a retry could swap their results", async (_, use) => {
+    const call = play((context) => {
+      const first = Promise.withResolvers<void>();
+      const charge = async (before: Promise<void>) => {
+        await before;
+        await use(context);
+        return context.step("charge", () => first.resolve() ?? sleep(500));
+      };
+      return Promise.all([sleep(10), first.promise].map(charge));
+    });
+
+    await expect(call.result).rejects.toThrow(/Two .* could get each other's result/);
   });
 });

@@ -9,6 +9,7 @@ import contextvars
 import itertools
 import logging
 import threading
+import time
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol, TypeVar
@@ -18,13 +19,16 @@ from restate import TerminalError
 
 from . import _tasks
 from ._operation import cancellation
-from ._sdk_internals import Sdk
+from ._sdk_internals import Retry, Sdk, Use
 
 T = TypeVar("T")
 
 #: A handler rests when it has not used its context for this many passes of the event loop. Each
 #: level of nested gathers takes two. The count does not depend on load or time.
 _QUIET_PASSES = 64
+#: A retry waits this long for the actions beside it, since one of them may wait for that retry.
+_HOLD_SECONDS_MAX = 60.0
+_AWAIT = Use()
 _FOREIGN_AWAIT = (
     "The handler used its context after it had awaited a timer, a request or the like, while it "
     "still awaited a step, a call or a sleep. A replay could not repeat that order. Move that "
@@ -58,6 +62,14 @@ class _Fault:
     error: Exception | None
     #: While this is true, the loop also waits for one result, so that the retry gets further.
     awaits_result: bool = False
+
+
+@dataclass
+class _Held:
+    retry: Retry
+    is_step: bool
+    #: This is a time of the monotonic clock.
+    until: float
 
 
 class Owner(Protocol):
@@ -116,9 +128,10 @@ class Loop:
         self._due: dict[int, None] = {}
         self._running: set[int] = set()
         #: A failure that ends the attempt waits here, or the actions beside it would run again.
-        self._retries: list[Callable[[], object]] = []
-        #: The names of the steps that followed the last foreign await directly.
-        self._names_after_idle: set[str] = set()
+        self._retries: dict[int, _Held] = {}
+        #: The steps since the last foreign await, and the kinds of writes that directly followed
+        #: it. All steps count, since a timer can fire unnoticed during a replay.
+        self._uses_after_idle: set[str] = set()
         self._is_after_idle = False
         self._fault: _Fault | None = None
         self._has_warned = False
@@ -147,13 +160,10 @@ class Loop:
         """Returns the exception that stops code of the handler, which must write nothing more."""
         return asyncio.CancelledError() if self._is_hosted else self.end or self._sdk.attempt_end()
 
-    def admits(self, name: str | None = None, problem: str = _FOREIGN_AWAIT) -> bool:
+    def admits(self, use: Use = _AWAIT, problem: str = _FOREIGN_AWAIT) -> bool:
         """Returns whether the handler may change what it has written or awaits.
 
         It may if a replay does that at the same point. Otherwise the attempt fails.
-
-        Args:
-            name: The name of the step that it begins.
         """
         if self.is_halted:
             return False
@@ -161,7 +171,12 @@ class Loop:
         if self.action is not None:
             self._warn(_USE_IN_RUN)
         elif self._state == "waiting":
-            self._note_foreign_await(name, problem)
+            self._warn(problem)
+            # What the handler awaits may depend on a write, and the plain SDK would make that too.
+            if self._is_patient and use.is_one_way and not self._running:
+                self._sdk.wake()
+                return True
+            self._note_foreign_await(use, problem)
             return False
         elif _tasks.has_random_order():
             self._warn(_RANDOM_ORDER)
@@ -171,8 +186,10 @@ class Loop:
         if self._state != "delivering":
             self._state = "delivering"
             self._sdk.wake()
-        if self._is_after_idle and name is not None:
-            self._names_after_idle.add(name)
+        if use.step is not None:
+            self._uses_after_idle.add(use.step)
+        elif use.write is not None and self._is_after_idle:
+            self._uses_after_idle.add(use.write)
         return True
 
     def add(self, wait: Wait) -> None:
@@ -248,8 +265,8 @@ class Loop:
             self.add(wait)
         await self.suspend(future, lambda is_repeated: self.forget(wait if is_repeated else None))
 
-    def on_write(self, run_name: str | None) -> None:
-        if not self.has_let_go and not self.admits(run_name):
+    def on_write(self, use: Use) -> None:
+        if not self.has_let_go and not self.admits(use):
             raise self.halt()
 
     def on_end(self) -> bool:
@@ -264,8 +281,9 @@ class Loop:
         scope = self._announced[handle] = _scope_outside_handler()
         scope.run(_action.set, (self, "step" if self._owner.is_in_operation else "run"))
 
-    def on_retry(self, report: Callable[[], object]) -> None:
-        self._retries.append(report)
+    def on_retry(self, handle: int, retry: Retry) -> None:
+        until = time.monotonic() + _HOLD_SECONDS_MAX
+        self._retries[handle] = _Held(retry, self.action == "step", until)
 
     async def on_decode(self, decode: Callable[[], Awaitable[bytes]]) -> bytes:
         """A codec may await anything, so it works alone, and the loop waits for it."""
@@ -308,11 +326,14 @@ class Loop:
     async def _deliver(self) -> None:
         """Lets the handler run until it rests, and begins the operations that it has awaited."""
         quiet = 0
+        # The standard event loop lists what can run. With nothing there, more passes do nothing.
+        runnable = getattr(asyncio.get_running_loop(), "_ready", True)
         while not self.is_halted:
             activity = self._activity
             await (self._decoding or asyncio.sleep(0))
             quiet = quiet + 1 if activity == self._activity else 0
-            if quiet < _QUIET_PASSES or self.is_halted:
+            may_go_on = runnable or self._decoding
+            if (may_go_on and quiet < _QUIET_PASSES) or self.is_halted:
                 continue
             quiet = 0
             if self._turns:
@@ -322,7 +343,7 @@ class Loop:
         self._state = "waiting" if self._waits else "idle"
         self._is_after_idle = not self._waits
         if self._is_after_idle:
-            self._names_after_idle.clear()
+            self._uses_after_idle.clear()
 
     def _advance(self) -> bool:
         """Gives the handler the next result or a cancellation. Returns false for neither."""
@@ -362,23 +383,35 @@ class Loop:
 
     async def _wait(self) -> None:
         awaited = {handle for wait in self._waits for handle in wait.handles}
-        if awaited.isdisjoint(self._running):
-            if self._retries:
-                self._retries.pop(0)()
-                return
-            if self._fault is not None and not self._fault.awaits_result:
-                if (error := self._fault.error) is not None:
-                    self._sdk.report(error)
-                self.close(None if error is None else self._sdk.attempt_end())
-                return
+        for handle in [it for it, held in self._retries.items() if held.is_step]:
+            if handle not in awaited:
+                # A step that was cancelled or has run out of time needs no retry.
+                self._retries.pop(handle).retry.give_up()
+        is_busy = not awaited.isdisjoint(self._running)
+        first = next(iter(self._retries), None)
+        left = None if first is None else self._retries[first].until - time.monotonic()
+        if first is not None and (not is_busy or (left or 0) <= 0):
+            self._retries.pop(first).retry.report()
+            return
+        if not is_busy and self._fault is not None and not self._fault.awaits_result:
+            if (error := self._fault.error) is not None:
+                self._sdk.report(error)
+            self.close(None if error is None else self._sdk.attempt_end())
+            return
         await self._sdk.flush()
         if self.closed.done():
             return
         for handle in [] if self._retries else [it for it in self._due if it in awaited]:
             del self._due[handle]
             self._running.add(handle)
+            if handle not in self._announced:
+                # The handler has made the run before it called `extend`.
+                self.on_run(handle)
             self._sdk.spawn(self._perform(handle), self._announced.pop(handle))
+        timer = left and asyncio.get_running_loop().call_later(left, self._sdk.wake)
         await self._sdk.next_event()
+        if timer:
+            timer.cancel()
 
     async def _perform(self, handle: int) -> None:
         self._sdk.note_replay()
@@ -388,12 +421,13 @@ class Loop:
             self._running.remove(handle)
             self._sdk.wake()
 
-    def _note_foreign_await(self, name: str | None, problem: str) -> None:
-        self._warn(problem)
+    def _note_foreign_await(self, use: Use, problem: str) -> None:
         error: Exception = RuntimeError(problem)
-        if name in self._names_after_idle:
-            # Two steps of one name have raced for their place, and could swap in a retry.
-            error = TerminalError(f'Two steps "{name}" could get each other\'s result. {problem}')
+        key = use.write if use.step is None else use.step
+        if key in self._uses_after_idle and (use.step is not None or self._running or self._due):
+            # Two branches have raced for one place in the journal, and could swap in a retry.
+            steps = "branches" if use.step is None else f'steps "{use.step}"'
+            error = TerminalError(f"Two {steps} could get each other's result. {problem}")
         self.stop(error, self._is_patient)
 
     def _warn(self, problem: str) -> None:

@@ -10,11 +10,12 @@ import contextvars
 import functools
 import importlib
 import logging
+import re
 import sys
 import traceback
 from collections.abc import Awaitable, Callable, Iterable
 from types import SimpleNamespace
-from typing import Any, Literal, Protocol
+from typing import Any, Literal, NamedTuple, Protocol
 
 import restate
 from restate import RestateDurableFuture, TerminalError
@@ -48,8 +49,28 @@ _CONTEXT_MEMBERS = (
     *("vm.do_progress", "run_coros_to_execute.pop", "tasks.add", "receive._queue.put_nowait"),
     *("journal_codec", "extension_data", "invocation.random_seed"),
 )
+#: These writes give the handler nothing to await.
+_ONE_WAY = re.compile("sys_(set_state|clear_|send|resolve_|reject_|cancel)")
 _WAKE = {"type": "restate.run_completed", "data": None}
 _logger = logging.getLogger("stet")
+
+
+class Use(NamedTuple):
+    """Something that a handler does with its context. A mere await has no member."""
+
+    #: The name of the run or step that it begins.
+    step: str | None = None
+    #: The kind of its journal entry.
+    write: str | None = None
+    is_one_way: bool = False
+
+
+class Retry(NamedTuple):
+    """The failure of a run, which may end the attempt."""
+
+    report: Callable[[], object]
+    #: Records the failure as terminal instead.
+    give_up: Callable[[], object]
 
 
 class Awaited(Protocol):
@@ -68,7 +89,7 @@ class Listener(Protocol):
 
     async def on_await(self, handles: list[int], needs_all: bool) -> None: ...
 
-    def on_write(self, run_name: str | None) -> None:
+    def on_write(self, use: Use) -> None:
         """Raises if the handler may not write."""
 
     def on_end(self) -> bool:
@@ -79,8 +100,7 @@ class Listener(Protocol):
     def on_run(self, handle: int) -> None:
         """The handler has announced a run whose result the journal lacks."""
 
-    def on_retry(self, report: Callable[[], object]) -> None:
-        """A run has a failure that may end the attempt. `report` gives it to the core."""
+    def on_retry(self, handle: int, retry: Retry) -> None: ...
 
     async def on_decode(self, decode: Callable[[], Awaitable[bytes]]) -> bytes:
         """A journal codec has to decode a result, which may take any time."""
@@ -245,7 +265,8 @@ class _WatchedCore:
         if name in ("sys_end", "notify_error") or name.startswith("sys_write_output"):
             member = functools.partial(self._end, member)
         elif name.startswith("sys_") or name == "attach_invocation":
-            member = functools.partial(self._write, member)
+            use = Use(write=name, is_one_way=bool(_ONE_WAY.match(name)))
+            member = functools.partial(self._write, use, member)
         elif name.startswith("propose_run_completion_transient"):
             member = functools.partial(self._retry, member)
         elif not callable(member):
@@ -254,7 +275,7 @@ class _WatchedCore:
         return member
 
     def sys_run(self, name: str) -> object:
-        self._listener.on_write(name)
+        self._listener.on_write(Use(step=name))
         run = self._core.sys_run(name)
         if not run.replayed:
             self._listener.on_run(run.handle)
@@ -264,8 +285,8 @@ class _WatchedCore:
         self._listener.on_take()
         return self._core.take_notification(handle)
 
-    def _write(self, method: Callable[..., object], /, *args: Any, **options: Any) -> object:
-        self._listener.on_write(None)
+    def _write(self, use: Use, method: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+        self._listener.on_write(use)
         return method(*args, **options)
 
     def _end(self, method: Callable[..., object], /, *args: Any, **options: Any) -> None:
@@ -277,8 +298,11 @@ class _WatchedCore:
         bound = options.get("max_retry_attempts_override")
         if getattr(options.get("config"), "max_attempts", bound) == 1 or self._listener.has_let_go:
             method(*args, **options)
-        else:
-            self._listener.on_retry(functools.partial(_report_retry, method, *args, **options))
+            return
+        handle, failure = args[0], options.get("failure") or args[1]
+        report = functools.partial(_report_retry, method, *args, **options)
+        give_up = functools.partial(self._core.propose_run_completion_failure, handle, failure)
+        self._listener.on_retry(handle, Retry(report, give_up))
 
 
 def _report_retry(method: Callable[..., object], /, *args: Any, **options: Any) -> None:

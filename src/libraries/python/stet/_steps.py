@@ -20,6 +20,8 @@ from ._retries import RetryOptions, RunStep, run_with_retries
 from ._serde import checked_json
 
 T = TypeVar("T")
+#: A step with a timeout makes as many attempts as Stet's default policy.
+_TIMED_ATTEMPTS_MAX = 70
 
 
 class StepOptions(PermitOptions[T, Unit], RetryOptions, Generic[T, Unit], total=False):
@@ -39,6 +41,9 @@ def limited_step(
     for unknown in sorted(options.keys() - StepOptions.__annotations__.keys()):
         raise TypeError(f'A step has no option "{unknown}"')
     retries: Any = present(**{name: options.get(name) for name in RetryOptions.__annotations__})
+    if options.get("timeout") is not None:
+        # No timeout could end the back-off of a whole attempt.
+        retries.setdefault("max_attempts", _TIMED_ATTEMPTS_MAX)
     permit = Permit(context, options)
     yield from permit.acquire()
     # This is no `finally`, which would also run when Python discards an attempt's generator.

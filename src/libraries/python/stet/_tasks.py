@@ -98,9 +98,15 @@ def _create_task(other: Any, loop: Any, coroutine: Any, **options: Any) -> Any:
 
 def _current_batch(attempt: Family) -> _Batch | None:
     frame = inspect.currentframe()
+    is_ensured = False
     for _ in range(_FRAMES_MAX):
         if frame is None or (frame := frame.f_back) is None:
             break
+        # The caller's own iterator may make tasks while `as_completed` reads it, and has an order.
+        if frame.f_code.co_name == "ensure_future" and frame.f_globals is vars(asyncio.tasks):
+            is_ensured = True
+        elif not is_ensured:
+            continue
         if frame.f_code.co_qualname in _AS_COMPLETED and frame.f_globals is vars(asyncio.tasks):
             if attempt.batch is None or attempt.batch.frame is not frame:
                 given = _given_to(frame)

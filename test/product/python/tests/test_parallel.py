@@ -13,6 +13,7 @@ import pytest
 import restate
 import stet
 from restate import TerminalError
+from restate.exceptions import RetryableError
 from stet.testing import Server, StetError
 
 from services import HOUR, WAIT, Work, echo, fail_once, last_failure, paid, play, post, single
@@ -252,6 +253,7 @@ def invoices(
 COMPLETIONS: dict[str, Any] = {
     "stet": stet.as_completed,
     "list": lambda each: asyncio.as_completed(list(each)),
+    "map": lambda each: asyncio.as_completed(map(asyncio.create_task, each)),
     "tasks": lambda each: asyncio.as_completed([asyncio.ensure_future(it) for it in each]),
 }
 
@@ -440,3 +442,69 @@ def test_a_timeout_of_asyncio_around_a_step_fails_the_attempt(
 
     assert play(stet_server, script).result() == "in time"
     assert "Instead of asyncio.timeout, give the step a timeout" in caplog.text
+
+
+async def back_off() -> str:
+    raise RetryableError("busy", retry_after=HOUR)
+
+
+def test_a_timeout_ends_a_step_that_backs_off(stet_server: Server) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        try:
+            return await ctx.step("busy", back_off, timeout=timedelta(seconds=0.5))
+        except stet.StepTimeoutError:
+            return "late"
+
+    assert play(stet_server, script).result() == "late"
+
+
+def test_a_cancelled_step_drops_its_held_retry(stet_server: Server, work: Work) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        busy = asyncio.ensure_future(ctx.step("busy", back_off))
+        long = asyncio.ensure_future(ctx.step("long", work.block, "long"))
+        await ctx.sleep(timedelta(milliseconds=300))
+        busy.cancel()
+        return [await ctx.step("undo", work.finish, "long", "undo"), await long]
+
+    assert play(stet_server, script).result() == ["undo", "long"]
+
+
+def test_a_retry_comes_although_the_step_beside_it_waits_for_it(
+    stet_server: Server, work: Work, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("stet._loop._HOLD_SECONDS_MAX", 0.5)
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        async def start() -> str:
+            fail_once(ctx)
+            return await work.finish("poll", "start")
+
+        return await asyncio.gather(ctx.step("poll", work.block, "poll"), ctx.step("start", start))
+
+    assert play(stet_server, script).result() == ["poll", "start"]
+
+
+def test_a_write_after_a_foreign_await_can_answer_what_is_awaited(stet_server: Server) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        name, promise = ctx.awakeable(type_hint=str)
+        answer = asyncio.ensure_future(promise)
+        await asyncio.sleep(0.1)
+        ctx.resolve_awakeable(name, "yes")
+        return await answer
+
+    assert play(stet_server, script).result() == "yes"
+
+
+def test_a_foreign_await_beside_many_steps_of_its_name_fails_the_call(
+    stet_server: Server, work: Work
+) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        async def late() -> str:
+            await asyncio.to_thread(work.wait_for, "bob")
+            work.released.add("bob")
+            return await ctx.step("charge", work.do, "ada")
+
+        return await asyncio.gather(late(), ctx.step("charge", work.block, "bob"))
+
+    with pytest.raises(StetError, match='Two steps "charge" could get each other'):
+        play(stet_server, script).result()
