@@ -60,7 +60,7 @@ export class StepControl {
    *
    * @param failures the step's failures in the journal, which Stet does not count as attempts
    */
-  async run<T>(failures: number, action: (run: StepRun) => Promise<T>): Promise<T> {
+  async run<T>(failures: number, action: (run: Required<StepRun>) => Promise<T>): Promise<T> {
     const { stops, stopReason } = this.#steps;
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const stop = (reason: Error): void => {

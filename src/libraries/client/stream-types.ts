@@ -34,7 +34,7 @@ export type RunStep = <T>(
   serde: Serde<T>,
 ) => Operation<T>;
 
-/** What the action of a step gets. */
+/** What the action of a step gets. It always has all members, but a test's stand-in need not. */
 export interface StepRun {
   /** Aborts when the result of this run is no longer needed. Pass it to your request. */
   readonly signal: AbortSignal;
@@ -42,9 +42,9 @@ export interface StepRun {
    * Tells Stet that the step still works, which starts its timeouts anew. Call it as often as you
    * make progress: it sends at most one request in two seconds, and neither waits nor throws.
    */
-  readonly heartbeat: () => void;
+  readonly heartbeat?: () => void;
   /** 1 at first, and higher in a retry. Only the step may use it, since a replay has another. */
-  readonly attempt: number;
+  readonly attempt?: number;
 }
 
 /** The part of a handler's context that streams use. Every context of the SDK has it. */
@@ -142,7 +142,7 @@ export interface HandlerStream<Message> {
    */
   run<T>(
     name: string,
-    action: (draft: Draft<Message>) => Promise<T>,
+    action: (draft: Required<Draft<Message>>) => Promise<T>,
     options?: StreamedStepOptions,
   ): Promise<T>;
   /** Appends messages exactly once. Each call is an entry of the journal. */

@@ -20,7 +20,7 @@ export interface StreamedStep<Message, T> {
   /** The address of Stet, if the code gives one. */
   readonly url?: string | undefined;
   readonly name: string;
-  action(draft: Draft<Message>): Promise<T>;
+  action(draft: Required<Draft<Message>>): Promise<T>;
   readonly run: RunStep;
 }
 

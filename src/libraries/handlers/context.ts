@@ -8,9 +8,9 @@ import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
 import { readBudget } from "./permits.ts";
-import type { Recorded } from "./recorded.ts";
+import type { NameIfDated, Recorded } from "./recorded.ts";
 import { Rounds } from "./rounds.ts";
-import { Scheduler, type Step } from "./scheduler.ts";
+import { Scheduler } from "./scheduler.ts";
 import { limitedStep, type PlainStep, plainStep, type StepOptions } from "./steps.ts";
 import { openStream, type Stream } from "./streams.ts";
 
@@ -21,21 +21,21 @@ import { openStream, type Stream } from "./streams.ts";
 export interface Features<Tenant = string> {
   /** The scope of this call. */
   readonly tenant: Tenant;
-  /** A step whose `serde` keeps the type of its result. */
+  /** A step whose result has a `Date`, which JSON gives back as a text. */
   step<T, Unit extends string = never>(
-    name: string,
-    action: (run: StepRun) => T | Promise<T>,
-    options: StepOptions<T, Unit> & { readonly serde: restate.Serde<T> },
-  ): Step<T>;
+    name: NameIfDated<T>,
+    action: (run: Required<StepRun>) => T | Promise<T>,
+    options?: StepOptions<T, Unit> & { readonly serde?: undefined },
+  ): Promise<Recorded<T>>;
   /**
    * Like `run`, but the step may have a limit, and backs off if its provider answers 429. Its
    * result is recorded as JSON, unless it has a `serde`.
    */
   step<T, Unit extends string = never>(
     name: string,
-    action: (run: StepRun) => T | Promise<T>,
+    action: (run: Required<StepRun>) => T | Promise<T>,
     options?: StepOptions<T, Unit> & { readonly serde?: restate.Serde<T> },
-  ): Step<Recorded<T>>;
+  ): Promise<T>;
   /**
    * Runs a block that no `catch` or `allSettled` keeps going after a cancellation: each use of its
    * context then throws a `CancelledError`, and so does the block. The outer context can clean up.
@@ -128,7 +128,7 @@ function createFeatures(
     step<T>(name: string, action: PlainStep<T>["action"], given?: object) {
       const { serde, ...options }: { serde?: restate.Serde<T> } = given ?? {};
       const create = (run: RunStep) => plainStep(context, { name, action, serde }, run);
-      return scheduler.step<never>((timed) => limitedStep(context, options, create, timed), name);
+      return scheduler.step<never>(limitedStep(context, options, create), options, name);
     },
     async stoppable(body) {
       const { rounds } = scheduler;

@@ -21,7 +21,6 @@ export { handlerMetadata, metadata } from "./metadata.ts";
 export type { IndexValues } from "./paths.ts";
 export { LimitError } from "./permits.ts";
 export type { Recorded } from "./recorded.ts";
-export type { Step } from "./scheduler.ts";
 export type { StepOptions } from "./steps.ts";
 export type { SharedStream, Stream } from "./streams.ts";
 export { createToken, type EndUserToken, TokenError, type TokenOptions } from "./tokens.ts";

@@ -22,7 +22,7 @@ const HOLD_MS_MAX = 60_000;
 const FOREIGN_AWAIT =
   "The handler used its context after it had awaited a timer, a request or the like, while it " +
   "still awaited a step, a call or a sleep. A replay could not repeat that order. Move that " +
-  "await into a step. To bound a wait, use orTimeout instead of a race with a sleep";
+  "await into a step. To bound a wait, give it a timeout instead of a race with a sleep";
 const USE_IN_RUN =
   "The action of context.run has used the context. A replay skips the action, and then fails";
 
@@ -31,6 +31,7 @@ const actions = new AsyncLocalStorage<Run>();
 
 interface Run {
   readonly loop: Loop;
+  readonly name?: string;
   /** True for a run of the library's operations, and false for `context.run`. */
   readonly isStep: boolean;
   /** The async context of the place where the handler has made the run. */
@@ -163,9 +164,9 @@ export class Loop implements SdkListener {
     return undefined;
   }
 
-  onRun(handle: number): void {
+  onRun(handle: number, name: string): void {
     const scope = new AsyncResource("StetRun");
-    this.#announced.set(handle, { loop: this, isStep: this.#owner.isInOperation, scope });
+    this.#announced.set(handle, { loop: this, name, isStep: this.#owner.isInOperation, scope });
   }
 
   onRunEnd(handle: number, retry?: Retry): void {
@@ -304,7 +305,8 @@ export class Loop implements SdkListener {
   #noteForeignAwait({ step, write }: Use): void {
     if (this.#fault !== undefined) return;
     // Two branches have raced for one place in the journal, and could swap in a retry.
-    const hasSteps = step !== undefined || this.#running.size + this.#due.size > 0;
+    const runs = [...this.#running.values(), ...[...this.#due].map((it) => this.#announced.get(it))];
+    const hasSteps = runs.some((run) => step === undefined || run?.name === step);
     const steps = step === undefined ? "branches" : `steps "${step}"`;
     const error =
       hasSteps && this.#usesAfterIdle.has(step ?? write)

@@ -1,36 +1,46 @@
-/** The type of a value that has been recorded as JSON and read back. */
+/**
+ * The type of a result that has been recorded as JSON and read back. A `Date` comes back as a text,
+ * so a call of its methods must not compile. Code that revives it or passes it on still has to.
+ */
+import type { Needs } from "./metadata.ts";
 
-// biome-ignore lint/complexity/noBannedTypes: JSON drops every kind of function
-type Callable = Function;
-type Collection = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | ArrayBufferView;
-type Converted<Json = unknown> = { toJSON(...parameters: never[]): Json };
+type Remedy = Needs<"a real date: a step records this one as text, so write new Date(value)">;
 
-/** Includes `true` if JSON changes a part of the type, up to five members deep. */
-type Changes<T, Depth extends unknown[] = []> = T extends Callable | Collection | Converted
-  ? true
-  : Depth["length"] extends 5
-    ? false
-    : T extends readonly (infer Item)[]
-      ? Changes<Item, [...Depth, 0]>
-      : T extends object
-        ? { [Name in keyof T]-?: Changes<T[Name], [...Depth, 0]> }[keyof T]
-        : false;
+type DateMethods = {
+  readonly [Name in Exclude<keyof Date, keyof string>]: Date[Name] extends (
+    ...parameters: infer Parameters
+  ) => infer Result
+    ? (this: Remedy, ...parameters: Parameters) => Result
+    : never;
+};
 
-/** A use of one of these members does not compile. */
-type Lost<Name extends PropertyKey> = { readonly [Each in Name]: never };
+/** It counts as a `Date` everywhere but in a call of a method. */
+type DateText = string & DateMethods & Pick<Date, typeof Symbol.toPrimitive> & { valueOf(): number };
 
-type AsJson<T> = T extends Callable
-  ? never
-  : T extends Converted<infer Json>
-    ? Json & Lost<Exclude<keyof T, keyof Json>>
-    : T extends Collection
-      ? Lost<keyof T>
-      : T extends object
-        ? { [Name in keyof T]: Recorded<T[Name]> }
-        : T;
+/** A mapped type would drop the private members of a class, so such a type stays as it is. */
+type IsPlain<T> = { [Name in keyof T]: T[Name] } extends T ? true : false;
+
+/** Includes `true` if the type has a `Date`, up to five members deep. */
+type HasDate<T, Depth extends unknown[] = []> = 0 extends 1 & T
+  ? false
+  : T extends Date
+    ? true
+    : Depth["length"] extends 5
+      ? false
+      : T extends readonly (infer Item)[]
+        ? HasDate<Item, [...Depth, 0]>
+        : T extends object
+          ? IsPlain<T> & { [Name in keyof T]-?: HasDate<T[Name], [...Depth, 0]> }[keyof T]
+          : false;
+
+export type Recorded<T> = T extends Date
+  ? T | DateText
+  : true extends HasDate<T>
+    ? { [Name in keyof T]: Recorded<T[Name]> }
+    : T;
 
 /**
- * A `Date` comes back as a text, and a `Map` or an instance of a class without its methods. The
- * type says so, but still includes `T`, so that code which only passes such a value on compiles.
+ * Selects the signature of a step that returns `Recorded`. A type parameter selects the other one,
+ * since the compiler could not tell that its result still fits.
  */
-export type Recorded<T> = (true extends Changes<T> ? AsJson<T> : unknown) & T;
+export type NameIfDated<T> = unknown extends T ? string : true extends HasDate<T> ? string : never;

@@ -9,6 +9,7 @@ import {
 import { ORDER_HEADER } from "#core/model/library-order";
 import type { Operation } from "#libraries/client/operation";
 import { Loop, type LoopOwner } from "./loop.ts";
+import { catchingRejections } from "./rejections.ts";
 import { isTerminal, type SdkPromise } from "./sdk-internals.ts";
 
 /** The order that this library declares for new calls. Calls without one have that of 0.5.0. */
@@ -32,15 +33,17 @@ export class Task {
   readonly result = Promise.withResolvers<unknown>();
   /** The async context of the place where the handler has made the operation. */
   readonly scope = new AsyncResource("StetOperation");
-  readonly deadlines: Awaitable[] = [];
+  readonly timeout: Duration | number | undefined;
+  deadline: Awaitable | undefined;
   round: Round | undefined;
   awaited: Awaitable | undefined;
   outcome: Outcome | undefined;
   isCancelled = false;
   isReported = false;
 
-  constructor(operation: Operation<unknown>, isStep: boolean) {
+  constructor(operation: Operation<unknown>, isStep: boolean, timeout?: Duration | number) {
     this.operation = operation;
+    this.timeout = timeout;
     this.isStep = isStep;
   }
 }
@@ -76,7 +79,10 @@ export class Rounds implements LoopOwner {
   async host<T>(handler: () => Promise<T>): Promise<T> {
     let retried: Error | undefined;
     try {
-      return await handler();
+      return await catchingRejections(handler, {
+        isOwn: () => this.loop.action === undefined,
+        warn: (error) => this.#context.console.warn("A branch has failed unnoticed", error),
+      });
     } catch (error) {
       if (!isTerminal(this.#context, error)) retried = new Error("The handler has failed");
       throw error;
@@ -92,19 +98,6 @@ export class Rounds implements LoopOwner {
     return task.result.promise;
   }
 
-  /** Stops a task that has started, unless it ends within this time. */
-  limit(task: Task, duration: Duration | number): void {
-    // After the handler's end no step begins, so none gets a deadline.
-    if (task.outcome !== undefined || task.isReported || this.#onQuiet !== undefined) return;
-    const deadline = this.#context.sleep(duration) as unknown as Awaitable;
-    task.deadlines.push(deadline);
-    // A cancellation rejects the sleep, and reaches the task by itself.
-    deadline.then(
-      () => this.#timeOut(task),
-      () => undefined,
-    );
-  }
-
   begin(): boolean {
     const tasks = this.#collected;
     if (tasks.length === 0 || this.#onQuiet !== undefined) return false;
@@ -112,7 +105,10 @@ export class Rounds implements LoopOwner {
     const steps = new Set(tasks.filter(({ isStep }) => isStep || this.isOldOrder));
     const round = { tasks, steps, hasReported: false };
     for (const task of tasks) task.round = round;
-    for (const task of tasks) this.#resume(task, { value: undefined });
+    for (const task of tasks) {
+      if (task.timeout !== undefined) this.#limit(task, task.timeout);
+      this.#resume(task, { value: undefined });
+    }
     return true;
   }
 
@@ -127,6 +123,15 @@ export class Rounds implements LoopOwner {
       task.isCancelled = true;
       this.#resume(task, { error });
     }
+  }
+
+  #limit(task: Task, timeout: Duration | number): void {
+    task.deadline = this.#context.sleep(timeout) as unknown as Awaitable;
+    // A cancellation rejects the sleep, and reaches the task by itself.
+    task.deadline.then(
+      () => this.#timeOut(task),
+      () => undefined,
+    );
   }
 
   #timeOut(task: Task): void {
@@ -174,7 +179,7 @@ export class Rounds implements LoopOwner {
 
   /** Reports the outcomes that are due, now that this task has ended or run out of time. */
   #release(task: Task): void {
-    for (const deadline of task.deadlines.splice(0)) this.loop.forget(deadline);
+    if (task.deadline !== undefined) this.loop.forget(task.deadline);
     const { tasks, steps } = task.round as Round;
     const wasLast = steps.delete(task) && steps.size === 0;
     const isEarly = ({ outcome }: Task) => !this.isOldOrder && outcome && "value" in outcome;
@@ -209,7 +214,7 @@ export class Rounds implements LoopOwner {
     const hasToWait = this.#waiting.values().some(finishes);
     for (const task of this.#waiting) if (!hasToWait || !task.isStep) this.#waiting.delete(task);
     const steps = [...this.#waiting];
-    this.loop.keep(new Set(steps.flatMap(({ awaited, deadlines }) => [awaited, ...deadlines])));
+    this.loop.keep(new Set(steps.flatMap(({ awaited, deadline }) => [awaited, deadline])));
     for (const task of steps.filter((each) => !finishes(each))) this.#timeOut(task);
     if (!hasToWait) resolve();
     return promise;

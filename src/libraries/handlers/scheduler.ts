@@ -1,16 +1,9 @@
 /** Turns the library's operations into the promises that a handler gets. */
-import type { Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
+import type { RestatePromise } from "@restatedev/restate-sdk/fetch";
 import { type Operation, wait } from "#libraries/client/operation";
+import { durationMs } from "./checks.ts";
 import { type Rounds, Task } from "./rounds.ts";
-
-/** A step that begins when it is awaited. */
-export interface Step<T> extends Promise<T> {
-  /**
-   * Throws the SDK's `TimeoutError` if the step has not ended after this time, with its waits and
-   * retries. Its `signal` then aborts, and its permit returns.
-   */
-  orTimeout(duration: Duration | number): Promise<T>;
-}
+import type { Timed } from "./steps.ts";
 
 /** Each context has one: that of the handler, and that of each `stoppable` block. */
 export class Scheduler {
@@ -29,21 +22,12 @@ export class Scheduler {
   }
 
   /** @param name is given if it alone tells the step's journal entries from those of others */
-  step<T>(create: (hasTimeout: () => boolean) => Operation<unknown>, name?: string): Step<T> {
-    const task: Task = new Task(
-      create(() => task.deadlines.length > 0),
-      true,
-    );
-    let started: Promise<T> | undefined;
-    const start = () => (started ??= this.#start<T>(task, "A step", name));
-    const orTimeout = (duration: Duration | number) =>
-      lazy(async () => {
-        this.requireUsable("orTimeout", true);
-        const result = start();
-        this.rounds.limit(task, duration);
-        return await result;
-      });
-    return Object.assign(lazy(start), { orTimeout });
+  step<T>(operation: Operation<unknown>, { timeout }: Timed = {}, name?: string): Promise<T> {
+    const task = new Task(operation, true, timeout);
+    return lazy(async () => {
+      if (timeout === undefined || durationMs(timeout) >= 0) return this.#start(task, "A step", name);
+      throw new TypeError("A step has no valid timeout. Give it a time such as { seconds: 5 }");
+    });
   }
 
   /** Lets the handler await a call that it has made, beside operations or not at all. */

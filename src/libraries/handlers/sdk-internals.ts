@@ -81,7 +81,7 @@ export interface SdkListener {
    */
   refuseWrite(use: Use): Error | undefined;
   /** The handler has announced a run whose result the journal lacks. */
-  onRun(handle: number): void;
+  onRun(handle: number, name: string): void;
   onRunEnd(handle: number, retry?: Retry): void;
 }
 
@@ -120,7 +120,7 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
     refusal = error ?? refusal;
     if (error !== undefined) throw error;
     const result = call() as { readonly handle: number; readonly replayed: boolean };
-    if (name === "sys_run" && !result.replayed) listener.onRun(result.handle);
+    if (step !== undefined && !result.replayed) listener.onRun(result.handle, step);
     return result;
   };
   context.coreVm = new Proxy(core, {

@@ -2,6 +2,7 @@
 import {
   CancelledError,
   type Context,
+  type Duration,
   type Serde,
   serde as serdes,
   TerminalError,
@@ -19,24 +20,32 @@ import { runnerOf } from "./retries.ts";
 /** A step with a timeout makes as many attempts as Stet's default policy. */
 const TIMED_ATTEMPTS_MAX = 70;
 
+export interface Timed {
+  /**
+   * The step throws the SDK's `TimeoutError` if it has not ended after this time, with its waits
+   * and retries. Its `signal` then aborts, and its permit returns.
+   */
+  readonly timeout?: Duration | number;
+}
+
 export type StepOptions<T, Unit extends string> = PermitOptions<T, Unit> &
+  Timed &
   StepRetries &
   NoInfer<CostIsFor<Unit>>;
 
 /** Runs the operation that `create` makes, with the limit and the retries of the options. */
 export function* limitedStep<T>(
   context: Context,
-  options: PermitOptions<T, string> & StepRetries,
+  options: PermitOptions<T, string> & StepRetries & Timed,
   create: (run: RunStep) => Operation<T>,
-  hasTimeout: () => boolean,
 ): Operation<T> {
-  const { limit, cost, used, priority, maxWait, ...retries } = options;
+  const { limit, cost, used, priority, maxWait, timeout, ...retries } = options;
   const { maxRetryAttempts, maxRetryDuration, initialRetryInterval, ...rest } = retries;
   const { maxRetryInterval, retryIntervalFactor, ...others } = rest;
   refuseUnknown(others, "A step");
   refuseUndefinedLimits(options, "A step");
   // No timeout could end the back-off of a whole attempt.
-  const attempts = maxRetryAttempts ?? (hasTimeout() ? TIMED_ATTEMPTS_MAX : undefined);
+  const attempts = maxRetryAttempts ?? (timeout === undefined ? undefined : TIMED_ATTEMPTS_MAX);
   const policy = { ...retries, ...(attempts !== undefined && { maxRetryAttempts: attempts }) };
   const permit = permitOf<T>(context, options);
   try {
@@ -51,7 +60,7 @@ export function* limitedStep<T>(
 
 export interface PlainStep<T> {
   readonly name: string;
-  action(run: StepRun): T | Promise<T>;
+  action(run: Required<StepRun>): T | Promise<T>;
   readonly serde: Serde<T> | undefined;
 }
 

@@ -17,8 +17,8 @@ import type {
 import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { printDuration, refuseUnknown } from "./checks.ts";
 import { backingOff } from "./provider-errors.ts";
-import type { Recorded } from "./recorded.ts";
-import type { Scheduler, Step } from "./scheduler.ts";
+import type { NameIfDated, Recorded } from "./recorded.ts";
+import type { Scheduler } from "./scheduler.ts";
 import { encodeResult, limitedStep, type StepOptions } from "./steps.ts";
 
 type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
@@ -58,10 +58,16 @@ export interface Stream<Message> {
    * JSON.
    */
   run<T, Unit extends string = never>(
-    name: string,
-    action: (draft: Draft<Message>) => T | Promise<T>,
+    name: NameIfDated<T>,
+    action: (draft: Required<Draft<Message>>) => T | Promise<T>,
     options?: StepOptions<T, Unit> & DraftOptions,
-  ): Step<Recorded<T>>;
+  ): Promise<Recorded<T>>;
+  /** The same, for a result without a `Date`. */
+  run<T, Unit extends string = never>(
+    name: string,
+    action: (draft: Required<Draft<Message>>) => T | Promise<T>,
+    options?: StepOptions<T, Unit> & DraftOptions,
+  ): Promise<T>;
   /** Appends messages exactly once. Each call is a journal entry, so use `run` for tokens. */
   append(...messages: [Message, ...Message[]]): Promise<StreamEnd>;
   /** Creates the stream, or changes its settings. */
@@ -95,9 +101,9 @@ export function openStream<Message>(
   const tracked = <T>(method: string, parameter?: object) =>
     scheduler.track(call<T>(method, parameter));
   return {
-    run(name, action, given) {
+    run(name: string, action: (draft: Required<Draft<Message>>) => unknown, given?: object) {
       const { keep, reset, ...options }: DraftOptions = given ?? {};
-      const write = async (draft: Draft<Message>) => {
+      const write = async (draft: Required<Draft<Message>>) => {
         const result = await backingOff(action)(draft);
         encodeResult(name, () => JSON_SERDE.serialize([result]));
         return result;
@@ -105,7 +111,7 @@ export function openStream<Message>(
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
       const create = (run: RunStep) => streamedStep({ ...step, run }, draft);
-      return scheduler.step<never>((timed) => limitedStep(context, options, create, timed));
+      return scheduler.step<never>(limitedStep(context, options, create), options);
     },
     append: (...messages) => tracked("append", messages),
     create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {

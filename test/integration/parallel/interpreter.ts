@@ -164,15 +164,15 @@ class Attempt {
     const options = {
       ...(hasLimit && { limit: limit.of(this.#key) }),
       ...(maxAttempts && { maxRetryAttempts: maxAttempts, initialRetryInterval: 5 }),
+      ...(timeoutMs !== undefined && { timeout: timeoutMs }),
     };
     const write = (draft: stet.Draft<string>) => {
       draft.append("token");
       return this.#act(part);
     };
-    const step = isStreamed
+    return isStreamed
       ? context.stream(`${this.#key}-${id}`).run("work", write, options)
       : context.step("work", () => this.#act(part), options);
-    return timeoutMs === undefined ? step : step.orTimeout(timeoutMs);
   }
 
   #sdkPromise(context: Context, part: Part): restate.RestatePromise<Outcome> {

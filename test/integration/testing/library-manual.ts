@@ -102,7 +102,7 @@ export const shop = stet.service({
       try {
         return await context.stoppable(async (context) => {
           const research = async (topic: string) => {
-            const notes = await context.step("search", () => ask(topic)).orTimeout({ minutes: 2 });
+            const notes = await context.step("search", () => ask(topic), { timeout: 120_000 });
             return context.objectClient(chat, topic).answer(notes.text);
           };
           const answers = await Promise.allSettled(topics.map(research));

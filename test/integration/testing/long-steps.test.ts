@@ -29,7 +29,7 @@ async function play(given: typeof script): Promise<unknown> {
 }
 
 /** Returns an action that makes progress whenever the test's time has moved, for half an hour. */
-function halfAnHour<Run extends stet.StepRun>(show: (run: Run) => Promise<unknown>) {
+function halfAnHour<Run extends Required<stet.StepRun>>(show: (run: Run) => Promise<unknown>) {
   const work = { starts: 0, shownAtMs: 0, action };
   async function action(run: Run): Promise<number> {
     work.starts++;
@@ -71,7 +71,7 @@ test("a step that beats lasts for half an hour, with few requests", async () => 
 });
 
 test("a step that streams lasts for half an hour", async () => {
-  const work = halfAnHour(({ append, flush }: stet.Draft<string>) => {
+  const work = halfAnHour(({ append, flush }: Required<stet.Draft<string>>) => {
     append("word");
     return flush();
   });
@@ -87,7 +87,7 @@ test("heartbeats that reach no ingress are logged, and fail no step", async () =
   onTestFinished(() => void vi.unstubAllEnvs());
   const warnings = () =>
     logged.filter((line) => /heartbeat has failed.*Check STET/.test(`${line}`));
-  const ask = async ({ heartbeat, attempt }: stet.StepRun) => {
+  const ask = async ({ heartbeat, attempt }: Required<stet.StepRun>) => {
     for (; warnings().length === 0; await sleep(10)) heartbeat();
     return attempt;
   };
@@ -97,7 +97,7 @@ test("heartbeats that reach no ingress are logged, and fail no step", async () =
 
 test.each([{}, { maxRetryAttempts: 3 }])("a step with %o learns its number", async (options) => {
   const numbers: number[] = [];
-  const ask = ({ attempt }: stet.StepRun) => {
+  const ask = ({ attempt }: Required<stet.StepRun>) => {
     if (numbers.push(attempt) % 3 !== 0) throw new Error("no model");
   };
 

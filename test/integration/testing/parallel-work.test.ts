@@ -228,12 +228,11 @@ describe.concurrent("parallel work", () => {
       const stall = (name: string, ms: number) =>
         context
           .stream(name)
-          .run(name, work(name, untilAborted), { limit: single })
-          .orTimeout(ms)
+          .run(name, work(name, untilAborted), { limit: single, timeout: ms })
           .catch(nameOf);
       const ends = await Promise.all([stall("runs", 1_500), stall("waits", 50)]);
-      const next = context.stream("runs").run("next", () => "next", { limit: single });
-      ends.push(await next.orTimeout({ days: 1 }));
+      const next = context.stream("runs").run("next", () => "next", { limit: single, timeout: 1e8 });
+      ends.push(await next);
       // The lost sleep is not awaited, so a foreign await is harmless.
       await sleep(20);
       return [...ends, await context.step("last", () => "last")];
@@ -279,6 +278,18 @@ describe.concurrent("parallel work", () => {
     expect(await call.result).toBe("CancelledError");
   });
 
+  test("a branch may fail before it is awaited", async () => {
+    const call = play(async (context) => {
+      const fail = () => context.step("fast", () => 1).then(refuse);
+      const [slow, fast] = [context.step("slow", () => sleep(300)).then(String), fail()];
+      await slow;
+      return fast.catch((error: Error) => error.message);
+    });
+
+    // The runner fails this file for a rejection that reaches the process.
+    expect(await call.result).toBe("refused");
+  });
+
   test("a run that was made before extend runs", async () => {
     expect(await server.client(plain).early()).toEqual(["early", "late"]);
   });
@@ -307,7 +318,7 @@ describe.concurrent("parallel work", () => {
   });
 
   test("a timeout ends a step that backs off", async () => {
-    const call = play((context) => context.step("busy", backOff).orTimeout(500).catch(nameOf));
+    const call = play((context) => context.step("busy", backOff, { timeout: 500 }).catch(nameOf));
 
     expect(await call.result).toBe("TimeoutError");
   });
@@ -377,7 +388,20 @@ describe("a foreign await", () => {
     await server.time.advance("5h");
 
     expect([await call.result, call.starts]).toEqual(["late", ["fast", "late"]]);
-    expect(warned).toHaveBeenCalledWith(expect.stringMatching(`${call.id}: .*orTimeout`));
+    expect(warned).toHaveBeenCalledWith(expect.stringMatching(`${call.id}: .*give it a timeout`));
+  });
+
+  test("between the steps of one branch does not fail its call for good", async () => {
+    const call = play(async (context) => {
+      await sleep(5);
+      const twice = async () => [
+        await context.step("work", () => 1),
+        await sleep(5).then(() => context.step("work", () => 2)),
+      ];
+      return (await Promise.all([twice(), context.sleep(400)]))[0];
+    });
+
+    expect(await call.result).toEqual([1, 2]);
   });
 
   test("of one turn lets all its branches go on together", async () => {

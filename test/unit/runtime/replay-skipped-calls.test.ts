@@ -5,6 +5,8 @@ import { replayedJournalBytesMax } from "#api/admin/replay-check";
 import { COMMAND_TYPES, entryTypeName } from "#core/model/index";
 import { type ReplayRequest, readJournal, replayCalls } from "#runtime/replay-check/index";
 
+const readsOrder = () => false;
+
 const MIB = 1024 * 1024;
 const idOf = (index: number) => `inv_1gdJBtdVEcM942bjcDmb1c1khoaJe11Hb${index}`;
 
@@ -28,7 +30,7 @@ async function check(sizes: readonly number[], options: Partial<ReplayRequest> =
     held--;
     return { kind: "same" };
   };
-  const request = { ask, target: { replay }, services: ["Job"], count: 100, ...options };
+  const request = { ask, target: { replay, readsOrder }, services: ["Job"], count: 100, ...options };
   return { report: await replayCalls(request as ReplayRequest), heldMax };
 }
 
@@ -67,7 +69,8 @@ test("a check that runs out of time says so, and starts no long journal that wai
 });
 
 test("a long journal that the new code refuses is skipped, while a short one fails the check", async () => {
-  const target = { replay: () => Promise.reject(new Error("It answers with status 413")) } as never;
+  const replay = () => Promise.reject(new Error("It answers with status 413"));
+  const target = { replay, readsOrder } as never;
 
   const { report } = await check([17], { target });
 

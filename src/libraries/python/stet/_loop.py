@@ -23,9 +23,9 @@ from ._sdk_internals import Retry, Sdk, Use
 
 T = TypeVar("T")
 
-#: A handler rests when it has not used its context for this many passes of the event loop. Each
+#: A handler rests when none of its tasks has run for this many passes of the event loop. Each
 #: level of nested gathers takes two. The count does not depend on load or time.
-_QUIET_PASSES = 64
+_QUIET_PASSES = 32
 #: A retry waits this long for the actions beside it, since one of them may wait for that retry.
 _HOLD_SECONDS_MAX = 60.0
 _AWAIT = Use()
@@ -127,11 +127,11 @@ class Loop:
         self._announced: dict[int, contextvars.Context] = {}
         self._due: dict[int, None] = {}
         self._running: set[int] = set()
+        self._names: dict[int, str | None] = {}
         #: A failure that ends the attempt waits here, or the actions beside it would run again.
         self._retries: dict[int, _Held] = {}
-        #: The steps since the last foreign await, and the kinds of writes that directly followed
-        #: it. All steps count, since a timer can fire unnoticed during a replay.
-        self._uses_after_idle: set[str] = set()
+        #: These kinds of writes have followed the last foreign await directly.
+        self._writes_after_idle: set[str] = set()
         self._is_after_idle = False
         self._fault: _Fault | None = None
         self._has_warned = False
@@ -186,10 +186,8 @@ class Loop:
         if self._state != "delivering":
             self._state = "delivering"
             self._sdk.wake()
-        if use.step is not None:
-            self._uses_after_idle.add(use.step)
-        elif use.write is not None and self._is_after_idle:
-            self._uses_after_idle.add(use.write)
+        if use.write is not None and self._is_after_idle:
+            self._writes_after_idle.add(use.write)
         return True
 
     def add(self, wait: Wait) -> None:
@@ -277,7 +275,8 @@ class Loop:
     def on_take(self) -> None:
         self._activity += 1
 
-    def on_run(self, handle: int) -> None:
+    def on_run(self, handle: int, name: str | None) -> None:
+        self._names[handle] = name
         scope = self._announced[handle] = _scope_outside_handler()
         scope.run(_action.set, (self, "step" if self._owner.is_in_operation else "run"))
 
@@ -329,9 +328,9 @@ class Loop:
         # The standard event loop lists what can run. With nothing there, more passes do nothing.
         runnable = getattr(asyncio.get_running_loop(), "_ready", True)
         while not self.is_halted:
-            activity = self._activity
+            activity = self._activity + self.family.turns
             await (self._decoding or asyncio.sleep(0))
-            quiet = quiet + 1 if activity == self._activity else 0
+            quiet = quiet + 1 if activity == self._activity + self.family.turns else 0
             may_go_on = runnable or self._decoding
             if (may_go_on and quiet < _QUIET_PASSES) or self.is_halted:
                 continue
@@ -343,7 +342,7 @@ class Loop:
         self._state = "waiting" if self._waits else "idle"
         self._is_after_idle = not self._waits
         if self._is_after_idle:
-            self._uses_after_idle.clear()
+            self._writes_after_idle.clear()
 
     def _advance(self) -> bool:
         """Gives the handler the next result or a cancellation. Returns false for neither."""
@@ -406,7 +405,7 @@ class Loop:
             self._running.add(handle)
             if handle not in self._announced:
                 # The handler has made the run before it called `extend`.
-                self.on_run(handle)
+                self.on_run(handle, None)
             self._sdk.spawn(self._perform(handle), self._announced.pop(handle))
         timer = left and asyncio.get_running_loop().call_later(left, self._sdk.wake)
         await self._sdk.next_event()
@@ -419,12 +418,15 @@ class Loop:
             await self._sdk.take_action(handle)()
         finally:
             self._running.remove(handle)
+            del self._names[handle]
             self._sdk.wake()
 
     def _note_foreign_await(self, use: Use, problem: str) -> None:
         error: Exception = RuntimeError(problem)
-        key = use.write if use.step is None else use.step
-        if key in self._uses_after_idle and (use.step is not None or self._running or self._due):
+        names = [self._names.get(handle) for handle in (*self._running, *self._due)]
+        # Every step of that name counts, since a timer can fire unnoticed during a replay.
+        is_twin = use.step is not None and use.step in names
+        if is_twin or (names and use.write in self._writes_after_idle):
             # Two branches have raced for one place in the journal, and could swap in a retry.
             steps = "branches" if use.step is None else f'steps "{use.step}"'
             error = TerminalError(f"Two {steps} could get each other's result. {problem}")

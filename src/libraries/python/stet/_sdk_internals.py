@@ -97,7 +97,7 @@ class Listener(Protocol):
 
     def on_take(self) -> None: ...
 
-    def on_run(self, handle: int) -> None:
+    def on_run(self, handle: int, name: str | None) -> None:
         """The handler has announced a run whose result the journal lacks."""
 
     def on_retry(self, handle: int, retry: Retry) -> None: ...
@@ -278,7 +278,7 @@ class _WatchedCore:
         self._listener.on_write(Use(step=name))
         run = self._core.sys_run(name)
         if not run.replayed:
-            self._listener.on_run(run.handle)
+            self._listener.on_run(run.handle, name)
         return run
 
     def take_notification(self, handle: int) -> object:

@@ -42,6 +42,39 @@ class Family:
     seed: int
     numbers: Iterator[int] = field(default_factory=itertools.count)
     batch: _Batch | None = None
+    #: Counts how often a task of the attempt has run, other than to `asyncio.sleep(0)`.
+    turns: int = 0
+
+
+class _Counted(Coroutine[Any, Any, Any]):
+    """A task's coroutine, which tells its attempt when it runs. A queue may keep it busy."""
+
+    def __init__(self, coroutine: Coroutine[Any, Any, Any], attempt: Family) -> None:
+        self._coroutine = coroutine
+        self._attempt = attempt
+
+    def send(self, value: Any) -> Any:
+        return self._turn(self._coroutine.send, value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._turn(self._coroutine.throw, *error)
+
+    def close(self) -> None:
+        self._coroutine.close()
+
+    def __await__(self) -> Any:
+        return self._coroutine.__await__()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._coroutine, name)
+
+    def _turn(self, resume: Callable[..., Any], *args: Any) -> Any:
+        self._attempt.turns += 1
+        awaited = resume(*args)
+        # A task that polls in this way would otherwise never let its handler rest.
+        if awaited is None:
+            self._attempt.turns -= 1
+        return awaited
 
 
 #: The attempt whose handler has started the present code. Actions and the loop have none.
@@ -84,16 +117,16 @@ def _create_task(other: Any, loop: Any, coroutine: Any, **options: Any) -> Any:
         create = functools.partial(_OrderedTask, parent=parent, loop=loop)
     batch = _current_batch(attempt)
     if batch is None:
-        return create(coroutine, **options)
+        return create(_Counted(coroutine, attempt), **options)
     batch.count += 1
     if batch.pending is None:
         scope = contextvars.copy_context()
         scope.run(_unordered.set, batch)
-        return scope.run(create, coroutine, **options)
+        return scope.run(create, _Counted(coroutine, attempt), **options)
     # `as_completed` does not care which of its tasks runs which coroutine.
     if coroutine not in _given_to(batch.frame):
         coroutine.close()
-    return create(_as_coroutine(next(batch.pending)), **options)
+    return create(_Counted(_as_coroutine(next(batch.pending)), attempt), **options)
 
 
 def _current_batch(attempt: Family) -> _Batch | None:

@@ -508,3 +508,29 @@ def test_a_foreign_await_beside_many_steps_of_its_name_fails_the_call(
 
     with pytest.raises(StetError, match='Two steps "charge" could get each other'):
         play(stet_server, script).result()
+
+
+def test_a_pool_that_skips_most_of_its_rows_is_not_taken_to_rest(stet_server: Server) -> None:
+    attempts: list[None] = []
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        attempts.append(None)
+        rows: asyncio.Queue[int] = asyncio.Queue(maxsize=4)
+        done: list[int] = []
+
+        async def worker() -> None:
+            while True:
+                if (row := await rows.get()) % 500 == 0:
+                    done.append(await ctx.step("embed", abs, row))
+                rows.task_done()
+
+        for _ in range(4):
+            workers.append(asyncio.create_task(worker()))
+        for row in range(3_000):
+            await rows.put(row)
+        await rows.join()
+        return sorted(done)
+
+    workers: list[asyncio.Task[None]] = []
+    assert play(stet_server, script).result() == list(range(0, 3_000, 500))
+    assert len(attempts) == 1

@@ -54,8 +54,8 @@ const agent = stet.object({
           .run(part, (draft) => outside.ask(name, part, draft), options);
       const rate = async (inner: typeof context) => {
         await Promise.all([inner.sleep(50), inner.get("history")]);
-        const rating = inner.step("rating", (run) => outside.ask(name, "rating", run), counted);
-        return rating.orTimeout({ days: 300 });
+        const timed = { ...counted, timeout: { days: 300 } };
+        return inner.step("rating", (run) => outside.ask(name, "rating", run), timed);
       };
       const steps = await context.stoppable((inner) =>
         Promise.allSettled([write("answer", paid), write("summary", counted), rate(inner)]),

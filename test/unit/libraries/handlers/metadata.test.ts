@@ -183,7 +183,9 @@ test("a tool has its name, its description and the schema of what callers send",
   });
   expect(handlers[1]?.input).toEqual({});
   expect(handlers[2]?.input).toMatchObject({ jsonSchema: { type: "string" } });
-  expect(stet.handlerMetadata()({ tool })).toEqual(handlers[0]?.metadata);
+  // A plain handler declares no order, since the library cannot delay its end.
+  const { "library.order": _, ...common } = handlers[0]?.metadata ?? {};
+  expect(stet.handlerMetadata()({ tool })).toEqual(common);
 });
 
 function defineWith(options: object): unknown {

@@ -267,13 +267,13 @@ compiles("a tool that takes input needs a schema, which types its handler", asyn
   stet.service({ name: "A", tool: "a", handlers: {} });
 });
 
-compiles("a step's result has the type that JSON gives it back with", async (context) => {
-  type Row = { at: Date; tags: Set<string>; seen?: Date | null; parts: Row[]; name: string };
+compiles("the methods of a step's Date do not compile, since it is a text", async (context) => {
+  type Row = { at: Date; seen?: Date | null; parts: Row[] };
   const load = () => ({}) as Row;
   const row = await context.step("load", load);
-  const streamed = await context.stream("a").run("load", async () => new Date());
+  const streamed = await context.stream("a").run("load", async ({ flush }) => flush().then(load));
+  const paid = { limit: model, cost: { tokens: 1 }, timeout: { seconds: 1 } };
 
-  expectTypeOf([row.at, streamed, row.at.slice(0, 4), row.name]).toExtend<string[]>();
   // @ts-expect-error: it is a text
   row.at.getTime();
   // @ts-expect-error: also where it is optional
@@ -281,22 +281,32 @@ compiles("a step's result has the type that JSON gives it back with", async (con
   // @ts-expect-error: and in a list
   row.parts.map(({ at }) => at.toISOString());
   // @ts-expect-error: and in a stream's step
-  streamed.getFullYear();
-  // @ts-expect-error: JSON has no sets
-  row.tags.has("a");
+  streamed.at.getFullYear();
+  // @ts-expect-error: and alone
+  (await context.step("now", ({ attempt }) => new Date(attempt), paid)).getTime();
   const serde = {} as restate.Serde<Row>;
   (await context.step("load", load, { serde })).at.getTime();
-  (await context.step<Row>("load", load, { serde }).orTimeout({ seconds: 1 })).tags.has("a");
+  (await context.step<Row>("load", load, { serde })).at.getTime();
 });
 
-compiles("code that only passes a step's result on keeps compiling", async (context) => {
-  const row: { at: Date } = await context.step("load", () => ({ at: new Date() }));
-  const timed = async <T>(action: () => Promise<T>): Promise<T[]> => {
-    const first: T = await context.step("first", action);
-    return [first, await context.step("second", action)];
+compiles("code that was right with the types of 0.5.0 keeps compiling", async (context) => {
+  const load = () => ({ at: new Date() });
+  let row = await context.step("load", load);
+  const passed: { at: Date } = row;
+  if (row.at instanceof Date) row.at.getTime();
+  row.at = new Date(row.at);
+  row.at.getTime();
+  row = passed;
+  const jobs = [context.step("one", () => 1)];
+  jobs.push(Promise.resolve(2));
+  const twice = async <T>(action: () => Promise<T>, fallback: T): Promise<{ value: T }[]> => {
+    let value: T = await context.step("first", action);
+    value ??= fallback;
+    return [{ value }, await context.step("second", () => ({ value }))];
   };
+  const draft: stet.Draft<string> = { append() {}, async flush() {}, signal: AbortSignal.abort() };
 
   expectTypeOf(await context.step("order", () => ({}) as Order)).toEqualTypeOf<Order>();
   expectTypeOf(await context.step("parse", () => JSON.parse("1"))).toBeAny();
-  return [new Date(row.at), timed];
+  return [twice, draft];
 });
