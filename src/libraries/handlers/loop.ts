@@ -305,7 +305,10 @@ export class Loop implements SdkListener {
   #noteForeignAwait({ step, write }: Use): void {
     if (this.#fault !== undefined) return;
     // Two branches have raced for one place in the journal, and could swap in a retry.
-    const runs = [...this.#running.values(), ...[...this.#due].map((it) => this.#announced.get(it))];
+    const runs = [
+      ...this.#running.values(),
+      ...[...this.#due].map((it) => this.#announced.get(it)),
+    ];
     const hasSteps = runs.some((run) => step === undefined || run?.name === step);
     const steps = step === undefined ? "branches" : `steps "${step}"`;
     const error =

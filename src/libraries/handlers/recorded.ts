@@ -15,7 +15,9 @@ type DateMethods = {
 };
 
 /** It counts as a `Date` everywhere but in a call of a method. */
-type DateText = string & DateMethods & Pick<Date, typeof Symbol.toPrimitive> & { valueOf(): number };
+type DateText = string &
+  DateMethods &
+  Pick<Date, typeof Symbol.toPrimitive> & { valueOf(): number };
 
 /** A mapped type would drop the private members of a class, so such a type stays as it is. */
 type IsPlain<T> = { [Name in keyof T]: T[Name] } extends T ? true : false;

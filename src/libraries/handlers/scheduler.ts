@@ -25,7 +25,8 @@ export class Scheduler {
   step<T>(operation: Operation<unknown>, { timeout }: Timed = {}, name?: string): Promise<T> {
     const task = new Task(operation, true, timeout);
     return lazy(async () => {
-      if (timeout === undefined || durationMs(timeout) >= 0) return this.#start(task, "A step", name);
+      if (timeout === undefined || durationMs(timeout) >= 0)
+        return this.#start(task, "A step", name);
       throw new TypeError("A step has no valid timeout. Give it a time such as { seconds: 5 }");
     });
   }

@@ -231,7 +231,9 @@ describe.concurrent("parallel work", () => {
           .run(name, work(name, untilAborted), { limit: single, timeout: ms })
           .catch(nameOf);
       const ends = await Promise.all([stall("runs", 1_500), stall("waits", 50)]);
-      const next = context.stream("runs").run("next", () => "next", { limit: single, timeout: 1e8 });
+      const next = context
+        .stream("runs")
+        .run("next", () => "next", { limit: single, timeout: 1e8 });
       ends.push(await next);
       // The lost sleep is not awaited, so a foreign await is harmless.
       await sleep(20);
@@ -325,7 +327,8 @@ describe.concurrent("parallel work", () => {
 
   test("a retry comes although the step beside it waits for it", { timeout: 150_000 }, async () => {
     const up = Promise.withResolvers<string>();
-    const start = () => (call.attempts === 1 ? Promise.reject(new Error("once")) : up.resolve("up"));
+    const start = () =>
+      call.attempts === 1 ? Promise.reject(new Error("once")) : up.resolve("up");
     const call = play((context) =>
       Promise.all([context.step("start", start), context.step("poll", () => up.promise)]),
     );

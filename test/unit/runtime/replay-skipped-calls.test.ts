@@ -30,7 +30,13 @@ async function check(sizes: readonly number[], options: Partial<ReplayRequest> =
     held--;
     return { kind: "same" };
   };
-  const request = { ask, target: { replay, readsOrder }, services: ["Job"], count: 100, ...options };
+  const request = {
+    ask,
+    target: { replay, readsOrder },
+    services: ["Job"],
+    count: 100,
+    ...options,
+  };
   return { report: await replayCalls(request as ReplayRequest), heldMax };
 }
 

@@ -524,13 +524,13 @@ def test_a_pool_that_skips_most_of_its_rows_is_not_taken_to_rest(stet_server: Se
                     done.append(await ctx.step("embed", abs, row))
                 rows.task_done()
 
-        for _ in range(4):
-            workers.append(asyncio.create_task(worker()))
+        workers = [asyncio.create_task(worker()) for _ in range(4)]
         for row in range(3_000):
             await rows.put(row)
         await rows.join()
+        for each in workers:
+            each.cancel()
         return sorted(done)
 
-    workers: list[asyncio.Task[None]] = []
     assert play(stet_server, script).result() == list(range(0, 3_000, 500))
     assert len(attempts) == 1
