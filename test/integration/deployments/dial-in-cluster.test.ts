@@ -174,13 +174,15 @@ test("steps go on at a node to which the load balancer leads a second connection
     expect(Number(led)).toBeLessThan(8);
   });
   let target = first;
-  let cut = (): void => undefined;
+  // On a busy machine, the balancer also gets connections that search for other nodes.
+  const cuts: (() => void)[] = [];
   const balancer = createTcpServer((client) => {
     const server = createConnection(Number(new URL(target.ingress).port), "127.0.0.1");
-    cut = () => {
+    const cut = (): void => {
       client.destroy();
       server.destroy();
     };
+    cuts.push(cut);
     client.on("error", cut).pipe(server).on("error", cut).pipe(client);
   });
   await once(balancer.listen(0, "127.0.0.1"), "listening");
@@ -194,7 +196,7 @@ test("steps go on at a node to which the load balancer leads a second connection
   expect(via).toBeDefined();
 
   target = nodes.find(({ ingress }) => ingress === via) as NodeProcess;
-  cut();
+  for (const cut of cuts) cut();
   await connection.whenSaid(`at ${new URL(first.ingress).host}`);
   await sleep(STEP_MS);
   mayEnd.resolve();
