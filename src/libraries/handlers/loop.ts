@@ -123,7 +123,11 @@ export class Loop implements SdkListener {
     }
     this.#warn(this.action === undefined ? FOREIGN_AWAIT : USE_IN_RUN);
     // What the handler awaits may depend on a write, and the plain SDK would make that too.
-    const isTolerated = this.#isPatient && use.isOneWay === true && this.#running.size === 0;
+    const mayDepend = () =>
+      this.#owner.isOldOrder ||
+      !this.#listWaits().every(({ handles }) => handles.every(this.#sdk.isSleep));
+    const isTolerated =
+      this.#isPatient && use.isOneWay === true && this.#running.size === 0 && mayDepend();
     if (this.action === undefined && !isTolerated) this.#noteForeignAwait(use);
     this.#sdk.wake();
     return this.#fault === undefined;
@@ -329,12 +333,15 @@ export class Loop implements SdkListener {
     this.#sdk.failAttempt(error);
   }
 
-  /** The context's own console says nothing during a replay, or after a suspension. */
   #warn(problem: string): void {
-    if (this.#hasWarned) return;
+    if (!this.#hasWarned) this.log(problem);
     this.#hasWarned = true;
+  }
+
+  /** The context's own console says nothing during a replay, or after a suspension. */
+  log(problem: string, ...details: unknown[]): void {
     const { id, target } = this.#context.request();
     // biome-ignore lint/suspicious/noConsole: the library has no other log here
-    console.warn(`[stet] ${target} ${id}: ${problem}`);
+    console.warn("%s", `[stet] ${target} ${id}: ${problem}`, ...details);
   }
 }

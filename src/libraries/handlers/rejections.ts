@@ -5,6 +5,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import process from "node:process";
 
+type Emit = (this: unknown, ...parameters: unknown[]) => boolean;
+
 interface Watch {
   /** Returns true if the present code is the handler's own. */
   isOwn(): boolean;
@@ -15,6 +17,7 @@ interface Watch {
 
 const watches = new AsyncLocalStorage<Watch>();
 const hidden = new WeakMap<object, Watch>();
+const wrappers = new WeakSet<Emit>();
 let isInstalled = false;
 
 /** Runs a handler, and calls `warn` for each rejection that it never handles. */
@@ -35,10 +38,27 @@ export async function catchingRejections<T>(
 /** A listener would not do: it would change what the process does with all other rejections. */
 function install(): void {
   isInstalled = true;
-  const emit = process.emit as (...parameters: unknown[]) => boolean;
-  process.emit = function (this: unknown, ...parameters: unknown[]) {
+  let emit = wrap(process.emit as Emit);
+  // Other packages, such as signal-exit, later put back the method that they saw when they loaded.
+  const before = Object.getOwnPropertyDescriptor(process, "emit");
+  Object.defineProperty(process, "emit", {
+    configurable: true,
+    get: () => emit,
+    set(other: Emit) {
+      // A second copy of the library has to learn of it too.
+      before?.set?.call(process, other);
+      emit = wrap(before?.get?.call(process) ?? other);
+    },
+  });
+}
+
+function wrap(emit: Emit): Emit {
+  if (wrappers.has(emit)) return emit;
+  const wrapper: Emit = function (...parameters) {
     return hides(parameters) || emit.apply(this, parameters);
-  } as typeof process.emit;
+  };
+  wrappers.add(wrapper);
+  return wrapper;
 }
 
 function hides([event, first, second]: readonly unknown[]): boolean {

@@ -81,7 +81,7 @@ export class Rounds implements LoopOwner {
     try {
       return await catchingRejections(handler, {
         isOwn: () => this.loop.action === undefined,
-        warn: (error) => this.#context.console.warn("A branch has failed unnoticed", error),
+        warn: (error) => this.loop.log("A branch has failed unnoticed", error),
       });
     } catch (error) {
       if (!isTerminal(this.#context, error)) retried = new Error("The handler has failed");

@@ -25,8 +25,8 @@ export class Scheduler {
   step<T>(operation: Operation<unknown>, { timeout }: Timed = {}, name?: string): Promise<T> {
     const task = new Task(operation, true, timeout);
     return lazy(async () => {
-      if (timeout === undefined || durationMs(timeout) >= 0)
-        return this.#start(task, "A step", name);
+      const ms = timeout === undefined ? 0 : durationMs(timeout ?? Number.NaN);
+      if (ms >= 0 && Number.isFinite(ms)) return this.#start(task, "A step", name);
       throw new TypeError("A step has no valid timeout. Give it a time such as { seconds: 5 }");
     });
   }

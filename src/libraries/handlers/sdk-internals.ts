@@ -89,6 +89,7 @@ export interface Sdk {
   /** Reads the journal up to the first result that is awaited. It lists the runs that may start. */
   progress(futures: Future[], runs: Set<number>): "completed" | "cancelled" | "waiting";
   isCompleted(handle: number): boolean;
+  isSleep(handle: number): boolean;
   startRun(handle: number): void;
   flush(): Promise<void>;
   /** Resolves when input has arrived, a run has ended, or `wake` was called. */
@@ -108,6 +109,7 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
   requireMethods(given, CONTEXT_METHODS);
   const context = given as PrivateContext;
   const { coreVm: core, promisesExecutor: executor, abortAttempt } = context;
+  const sleeps = new Set<number>();
   let refusal: Error | undefined;
   executor.doProgress = async (promise) => listener.onAwait(promise);
   context.abortAttempt = (error, ...others) => {
@@ -120,6 +122,7 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
     refusal = error ?? refusal;
     if (error !== undefined) throw error;
     const result = call() as { readonly handle: number; readonly replayed: boolean };
+    if (name === "sys_sleep") sleeps.add(result as unknown as number);
     if (step !== undefined && !result.replayed) listener.onRun(result.handle, step);
     return result;
   };
@@ -155,6 +158,7 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
       }
     },
     isCompleted: (handle) => core.is_completed(handle),
+    isSleep: (handle) => sleeps.has(handle),
     startRun: (handle) => executor.runClosuresTracker.executeRun(handle),
     flush: () => executor.outputPump.awaitNextProgress(),
     nextEvent: () => executor.externalProgressChannel.awaitNext(),

@@ -1,6 +1,7 @@
 // Ordinary async code in handlers of `stet-library`. `../parallel/` has the random programs.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
+import process from "node:process";
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -8,6 +9,7 @@ import * as stet from "#libraries/handlers/index";
 import { TestServer } from "#libraries/testing/index";
 import * as manual from "./library-manual.ts";
 
+const EMIT = process.emit;
 const WAIT = { timeout: 50_000 };
 const single = stet.limit("one-at-a-time", { concurrency: 1 });
 
@@ -288,6 +290,10 @@ describe.concurrent("parallel work", () => {
       return fast.catch((error: Error) => error.message);
     });
 
+    // Packages such as signal-exit put back the method that they saw when they loaded.
+    await expect.poll(() => call.attempts, WAIT).toBe(1);
+    process.emit = EMIT;
+
     // The runner fails this file for a rejection that reaches the process.
     expect(await call.result).toBe("refused");
   });
@@ -317,6 +323,12 @@ describe.concurrent("parallel work", () => {
     await cancel(call);
 
     expect([await call.result, call.attempts]).toEqual(["undone", 1]);
+  });
+
+  test.each([Infinity, -1, null])("a timeout of %s is refused", async (timeout) => {
+    const call = play((context) => context.step("a", () => 1, { timeout } as never).catch(String));
+
+    expect(await call.result).toContain("A step has no valid timeout");
   });
 
   test("a timeout ends a step that backs off", async () => {
@@ -391,7 +403,10 @@ describe("a foreign await", () => {
     await server.time.advance("5h");
 
     expect([await call.result, call.starts]).toEqual(["late", ["fast", "late"]]);
-    expect(warned).toHaveBeenCalledWith(expect.stringMatching(`${call.id}: .*give it a timeout`));
+    expect(warned).toHaveBeenCalledWith(
+      "%s",
+      expect.stringMatching(`${call.id}: .*give it a timeout`),
+    );
   });
 
   test("between the steps of one branch does not fail its call for good", async () => {
@@ -405,6 +420,22 @@ describe("a foreign await", () => {
     });
 
     expect(await call.result).toEqual([1, 2]);
+  });
+
+  test("before a write beside a sleep leaves a journal that replays", async () => {
+    let hasFailed = false;
+    const call = play(async (context) => {
+      await Promise.all([
+        context.sleep(1_500).then(() => context.step("after", () => 1)),
+        sleep(50).then(() => context.set("late", true)),
+      ]);
+      if (hasFailed) return "replayed";
+      hasFailed = true;
+      throw new Error("replay");
+    });
+
+    expect(await call.result).toBe("replayed");
+    expect(await failuresOf(call)).not.toMatch(/mismatch|570/i);
   });
 
   test("of one turn lets all its branches go on together", async () => {

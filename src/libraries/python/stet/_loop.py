@@ -173,7 +173,9 @@ class Loop:
         elif self._state == "waiting":
             self._warn(problem)
             # What the handler awaits may depend on a write, and the plain SDK would make that too.
-            if self._is_patient and use.is_one_way and not self._running:
+            awaited = {handle for wait in self._waits for handle in wait.handles}
+            may_depend = self._owner.is_old_order or not awaited <= self._sdk.sleeps
+            if self._is_patient and use.is_one_way and may_depend and not self._running:
                 self._sdk.wake()
                 return True
             self._note_foreign_await(use, problem)

@@ -147,6 +147,8 @@ class Sdk:
 
         context.create_poll_or_cancel_coroutine, context.leave = wait, leave_later
         context.vm = _WatchedCore(self._core, listener)
+        #: The handles of the handler's sleeps.
+        self.sleeps: set[int] = context.vm.sleeps
         if (codec := context.journal_codec) is not None:
             context.journal_codec = SimpleNamespace(
                 encode=codec.encode,
@@ -259,6 +261,7 @@ class _WatchedCore:
     def __init__(self, core: Any, listener: Listener) -> None:
         self._core = core
         self._listener = listener
+        self.sleeps: set[int] = set()
 
     def __getattr__(self, name: str) -> object:
         member = getattr(self._core, name)
@@ -287,7 +290,10 @@ class _WatchedCore:
 
     def _write(self, use: Use, method: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
         self._listener.on_write(use)
-        return method(*args, **options)
+        result = method(*args, **options)
+        if use.write == "sys_sleep":
+            self.sleeps.add(result)
+        return result
 
     def _end(self, method: Callable[..., object], /, *args: Any, **options: Any) -> None:
         if self._listener.on_end():

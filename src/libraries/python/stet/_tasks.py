@@ -42,7 +42,7 @@ class Family:
     seed: int
     numbers: Iterator[int] = field(default_factory=itertools.count)
     batch: _Batch | None = None
-    #: Counts how often a task of the attempt has run, other than to `asyncio.sleep(0)`.
+    #: Counts how often a task of the attempt has run, other than to `asyncio.sleep`.
     turns: int = 0
 
 
@@ -63,7 +63,11 @@ class _Counted(Coroutine[Any, Any, Any]):
         self._coroutine.close()
 
     def __await__(self) -> Any:
-        return self._coroutine.__await__()
+        # An application's factory may await this in a coroutine of its own.
+        return self
+
+    def __next__(self) -> Any:
+        return self.send(None)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._coroutine, name)
@@ -72,9 +76,18 @@ class _Counted(Coroutine[Any, Any, Any]):
         self._attempt.turns += 1
         awaited = resume(*args)
         # A task that polls in this way would otherwise never let its handler rest.
-        if awaited is None:
+        if _is_sleeping(self._coroutine):
             self._attempt.turns -= 1
         return awaited
+
+
+def _is_sleeping(coroutine: Any) -> bool:
+    """Tells whether a task waits in `asyncio.sleep`. anyio's queues and locks do so at each use."""
+    while (code := getattr(coroutine, "cr_code", None)) is not asyncio.sleep.__code__:
+        if code is None or code.co_name in ("checkpoint", "cancel_shielded_checkpoint"):
+            return False
+        coroutine = coroutine.cr_await
+    return True
 
 
 #: The attempt whose handler has started the present code. Actions and the loop have none.
@@ -110,7 +123,8 @@ def _create_task(other: Any, loop: Any, coroutine: Any, **options: Any) -> Any:
     attempt = family.get()
     create: Callable[..., Any]
     create = functools.partial(other, loop) if other else functools.partial(asyncio.Task, loop=loop)
-    if attempt is None:
+    # asyncio itself refuses what is no coroutine.
+    if attempt is None or not asyncio.iscoroutine(coroutine):
         return create(coroutine, **options)
     if other is None:
         parent = getattr(asyncio.current_task(loop), "children", attempt)

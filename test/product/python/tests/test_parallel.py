@@ -534,3 +534,22 @@ def test_a_pool_that_skips_most_of_its_rows_is_not_taken_to_rest(stet_server: Se
 
     assert play(stet_server, script).result() == list(range(0, 3_000, 500))
     assert len(attempts) == 1
+
+
+def test_tasks_that_poll_with_a_timer_let_their_handlers_rest(stet_server: Server) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        done: list[int] = []
+
+        async def watch() -> None:
+            while len(done) < 3:  # noqa: ASYNC110 (the test is about this habit)
+                await asyncio.sleep(0.001)
+
+        watcher = asyncio.create_task(watch())
+        for row in range(3):
+            result = await ctx.step("work", abs, row)
+            done.append(result)
+        await watcher
+        return done
+
+    calls = [play(stet_server, script) for _ in range(12)]
+    assert [call.result() for call in calls] == [[0, 1, 2]] * 12
