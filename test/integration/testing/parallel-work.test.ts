@@ -332,7 +332,9 @@ describe.concurrent("parallel work", () => {
   });
 
   test("a timeout ends a step that backs off", async () => {
-    const call = play((context) => context.step("busy", backOff, { timeout: 500 }).catch(nameOf));
+    const call = play((context) =>
+      context.step("busy", backOff, { timeout: { seconds: 1 } }).catch(nameOf),
+    );
 
     expect(await call.result).toBe("TimeoutError");
   });
