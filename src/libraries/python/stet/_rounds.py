@@ -22,7 +22,7 @@ from ._sdk_internals import Use, handle_of, has_result
 T = TypeVar("T")
 
 #: The order in which a handler gets its results is part of a journal's format. Handlers declare it
-#: in their metadata, and the node copies it into a header of each new call's input. Calls without
+#: in their metadata. The node stores it with each call, and names it in a header. Calls without
 #: one have the order of version 0.5.0.
 ORDER = "2"
 ORDER_METADATA = "library.order"
