@@ -144,10 +144,13 @@ export interface ClusterTiming {
 /** A node's startup progress. It is `awaiting-provisioning` until a cluster exists to join. */
 export type StartPhase = "awaiting-provisioning" | "joining" | "starting" | "running";
 
-/** Opens the engine in a directory. The engine calls `onDamage` when it finds a damaged file. */
+/**
+ * Opens the engine in a directory. The engine calls `onDamage` when it finds a damaged file, and
+ * `format` for the newest format that it may write.
+ */
 export type EngineFactory = (
   directory: string,
-  listener: { onDamage(error: Error): void },
+  host: { onDamage(error: Error): void; format(): number },
 ) => Promise<KeyValueEngine>;
 
 /** What a node needs to replace a damaged store; see `repair/README.md`. */

@@ -5,6 +5,7 @@
  * key layout (first byte below `0xff`) and for durability: a write is durable after `flush`, and
  * until then only a replay of the log restores it.
  */
+export { withCompression } from "./compressing-engine.ts";
 export { isCorruption } from "./corruption.ts";
 export type { EngineStatistics } from "./engine-statistics.ts";
 export {

@@ -66,14 +66,17 @@ export interface KeyValueSnapshot extends KeyValueReader {
  *
  * Writes are atomic per batch, visible in the order of `write` calls, and not durable before
  * `flush`: after a power loss the store holds some prefix of the batches. First key byte `0xff` is
- * reserved for the cluster; everything below belongs to the product.
+ * reserved for the cluster; everything below belongs to the product. No write may name the empty
+ * key, which the engine uses itself.
  */
 export interface KeyValueEngine extends KeyValueReader {
   /**
    * The folder of the engine's files, for `openRocksDbReader`. Undefined if the engine has no
    * files.
    */
-  readonly directory?: string;
+  readonly directory?: string | undefined;
+  /** True if large values are stored compressed. Images may then compress them too. */
+  readonly compresses?: boolean;
   snapshot(): KeyValueSnapshot;
   /** True while writes wait for disk space. Reads continue meanwhile. */
   readonly isFull?: boolean;

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { assert } from "#base/assert";
 import { errorMessage } from "#base/error-message";
+import { withCompression, withDecompression } from "./compressing-engine.ts";
 import { isCorruption } from "./corruption.ts";
 import { type EngineStatistics, parseRocksDbStatistics } from "./engine-statistics.ts";
 import {
@@ -28,6 +29,8 @@ export interface RocksDbOptions {
    * snapshots. Default true.
    */
   readonly separatesLargeValues?: boolean;
+  /** Returns whether large values may be stored compressed. By default, they may not. */
+  readonly mayCompress?: () => boolean;
   /**
    * Called once if a write fails for a reason other than a full disk. The engine accepts no later
    * writes.
@@ -132,6 +135,7 @@ interface NativeOptions {
   readonly enableStatistics: boolean;
   readonly statsLevel: number;
   readonly enableBlobFiles: boolean;
+  readonly enableBlobGarbageCollection: boolean;
   readonly minBlobSize: number;
   readonly blobFileSize: number;
 }
@@ -158,11 +162,13 @@ export async function openRocksDbEngine(
     enableStatistics: true,
     statsLevel: STATISTICS_EXCEPT_DETAILED_TIMERS,
     enableBlobFiles: options.separatesLargeValues ?? true,
+    enableBlobGarbageCollection: false,
     minBlobSize: LARGE_VALUE_BYTES,
     blobFileSize: LARGE_VALUES_FILE_BYTES,
   });
   await database.ready();
-  return new RocksDbEngine(database, directory, options);
+  const engine = new RocksDbEngine(database, directory, options);
+  return withCompression(engine, options.mayCompress ?? (() => false));
 }
 
 function loadRocksDb(): NativeClass {
@@ -177,7 +183,7 @@ function loadRocksDb(): NativeClass {
 export async function openRocksDbReader(directory: string): Promise<ReadOnlyStore> {
   const session = new (loadRocksDb())(directory, { readOnly: true });
   await session.ready();
-  return new RocksDbReader(session);
+  return withDecompression(new RocksDbReader(session));
 }
 
 /** Initial capacity of a read batch, in keys. It grows as needed. */

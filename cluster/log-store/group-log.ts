@@ -1,5 +1,6 @@
 import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
+import { uncompressedLength } from "#base/compressed-header";
 import type {
   ConfState,
   Entry,
@@ -272,7 +273,7 @@ export class GroupLog implements RaftStorage {
       assert(entry.index === this.#lastIndex, "appended entries are consecutive");
       this.#addTerm(entry);
       this.#cache.push(entry);
-      this.#appendedBytes += entry.data.length;
+      this.#appendedBytes += uncompressedLength(entry.data);
     }
   }
 

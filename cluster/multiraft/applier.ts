@@ -1,4 +1,5 @@
 import { assertPresent } from "#base/assert";
+import { uncompressedLength } from "#base/compressed-header";
 import { type Entry, isConfChange, type Message } from "#raft";
 import { SplitProposalAssembler } from "./entry-parts.ts";
 import type { StateMachine } from "./state-machine.ts";
@@ -128,7 +129,7 @@ export class Applier {
     for (let from = 0, to = 0; from < entries.length; from = to) {
       let bytes = 0;
       while (to < entries.length && bytes < SLICE_BYTES)
-        bytes += (entries[to++] as Entry).data.length;
+        bytes += uncompressedLength((entries[to++] as Entry).data);
       const ends = to === entries.length ? message : undefined;
       const slice = ends !== undefined && from === 0 ? entries : entries.slice(from, to);
       this.#queue.push({ entries: slice, bytes, ends, committedMs });

@@ -1,3 +1,4 @@
+import { uncompressedLength } from "#base/compressed-header";
 import type { Entry, RawNode } from "#raft";
 import type { CapacityWaiter } from "./capacity-waiters.ts";
 import type { ProposeResult } from "./partition-log.ts";
@@ -32,7 +33,7 @@ interface ProposedBatch {
 
 /**
  * Queues one group's proposals until the Raft core takes them, and limits the bytes that are
- * accepted but not applied yet.
+ * accepted but not applied yet. It counts them uncompressed, as the state machine holds them.
  *
  * Small and large proposals have separate limits, so a small call is accepted however many large
  * values are in flight. A large proposal is accepted whenever the pending bytes are below the
@@ -114,12 +115,13 @@ export class ProposalQueue implements CapacityWaiter {
   /** Queues a proposal, or refuses it if too many bytes are pending or the node accepts none. */
   push(data: Uint8Array): Exclude<ProposeResult, "not-leader"> {
     const host = this.#host;
-    if (!this.hasCapacity(data.length)) return this.#refuse();
+    const bytes = uncompressedLength(data);
+    if (!this.hasCapacity(bytes)) return this.#refuse();
     host.metrics.recordBytes.observe(data.length);
     if (this.#proposals.length === 0) this.#startMs = host.nowMs();
-    this.#hold(data.length);
+    this.#hold(bytes);
     host.proposedRecords++;
-    host.proposedBytes += data.length;
+    host.proposedBytes += bytes;
     this.#proposals.push(data);
     return "accepted";
   }
@@ -259,8 +261,9 @@ export class ProposalQueue implements CapacityWaiter {
     let largeBytes = 0;
     for (const { type, data } of entries) {
       const isPart = type === "part" || type === "last-part";
-      if (isPart || this.#isLarge(data.length)) largeBytes += data.length;
-      else smallBytes += data.length;
+      const bytes = uncompressedLength(data);
+      if (isPart || this.#isLarge(bytes)) largeBytes += bytes;
+      else smallBytes += bytes;
     }
     host.appliedRecords += entries.length;
     host.appliedBytes += smallBytes + largeBytes;

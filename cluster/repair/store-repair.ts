@@ -87,7 +87,11 @@ export class StoreRepair {
   async openEngine(factory: EngineFactory): Promise<KeyValueEngine> {
     const [options, directory, file] = [this.#options, this.#directory, this.#file];
     const { repair, conditions } = options;
-    const open = (path: string) => factory(path, { onDamage: (error) => this.#noteDamage(error) });
+    const open = (path: string) =>
+      factory(path, {
+        onDamage: (error) => this.#noteDamage(error),
+        format: () => this.#directory.formatVersion,
+      });
     if (repair === undefined) return open(directory.enginePath);
     const parts = { options, repair, directory, file, open };
     finishSwap(parts);

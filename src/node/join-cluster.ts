@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { sleep } from "#async/sleep";
 import { scratchFolderOf } from "#backup/restore/scratch-folder";
 import { type Cluster, type ClusterOptions, type StoreRepairOptions, startCluster } from "#cluster";
+import { formatAllows } from "#core/records/formats";
 import { wholePartitionRange } from "#runtime/partition-store/index";
 import { logObserver, raftMetrics } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -75,12 +76,13 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
     defaultReplication: node.defaultReplication,
     ...(signal === undefined ? {} : { signal }),
     recoverMetadata: lostNodes.length === 0 ? undefined : { lostNodes },
-    engine: (directory, { onDamage }) => {
+    engine: (directory, { onDamage, format }) => {
       // Remove any temporary files of an interrupted restore. That is safe here, since the data
       // directory is locked by now.
       world.scratch?.remove(scratchFolderOf(configuration));
       return world.openEngine(directory, {
         onDamage,
+        mayCompress: () => formatAllows(format(), "compression"),
         onFailure: parts.onFatal,
         onFull: (isFull) => {
           if (isFull) logger.error("The store waits for space on its disk");

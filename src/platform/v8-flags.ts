@@ -22,6 +22,9 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Keep optimized code through a quiet spell. The collections of an idle heap would drop the
   // shapes of all short-lived objects, and with them the code of every call.
   ["--memory-reducer-favors-memory", "--no-memory-reducer-favors-memory"],
+  // Count buffers as part of the heap. By default, every 64 MB of new buffers start a full
+  // collection, before a cheap one of the young generation could free them.
+  ["--no-external-memory-accounted-in-global-limit", "--external-memory-accounted-in-global-limit"],
 ];
 
 /** Sets the tuned flags. Call this once the process has loaded the code that it needs. */

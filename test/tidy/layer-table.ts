@@ -35,7 +35,7 @@ const [base, async, http2] = ["cluster/base", "cluster/async", "cluster/http2"];
 const [raft, engine, transport] = ["cluster/raft", "cluster/engine", "cluster/transport"];
 const [partitioning, logStore] = ["cluster/partitioning", "cluster/log-store"];
 const [multiraft, membership] = ["cluster/multiraft", "cluster/membership"];
-const metadata = "cluster/metadata";
+const [metadata, compression] = ["cluster/metadata", "cluster/compression"];
 const PARTS = [
   ...[base, async, raft, partitioning, engine, logStore, transport, multiraft, membership],
   ...[metadata, "cluster/placement", "cluster/fitness"],
@@ -51,7 +51,8 @@ const CLUSTER: Readonly<Record<string, readonly string[]>> = {
   [async]: [base],
   [raft]: [base],
   [partitioning]: [base],
-  [engine]: [base],
+  [compression]: [base],
+  [engine]: [base, compression],
   [logStore]: [base, async, raft, engine],
   [http2]: [base, async],
   [transport]: [base, async, http2, raft],

@@ -1,6 +1,7 @@
 /** Stored form of log records. Field and case numbers are never reused; see the README. */
 
 import { ByteWriter } from "#base/byte-writer";
+import { isCompressed } from "#base/compressed-header";
 import {
   bool,
   bytes,
@@ -17,6 +18,7 @@ import {
   union,
   variant,
 } from "#base/wire-codec";
+import { COMPRESSED_BYTES_MIN, compress, decompress } from "#compression";
 import type { AttemptEvent, QueuedRetry } from "#core/model/index";
 import type { RewoundSchedule } from "#core/state-machine/commands/rewind-times";
 import type {
@@ -330,13 +332,14 @@ const recordCodec: Codec<LogRecord> = message<LogRecord>({
   command: field(2, commandCodec),
 });
 
-/** From this payload size on, a record gets a presized buffer, which avoids copying as it grows. */
-const LARGE_BYTES = 64 * 1024;
 /**
  * Extra bytes to allocate for a log record, in addition to its payload. They usually suffice for
  * the other fields.
  */
 const SPARE_BYTES = 4 * 1024;
+/** Records up to this size are encoded into one reused buffer before they are compressed. */
+const SCRATCH_BYTES = 2 * 1024 * 1024;
+let scratch: Uint8Array | undefined;
 
 /**
  * Encodes a record for the log; the caller owns the result.
@@ -351,13 +354,17 @@ export function encodeRecord(
 ): Uint8Array {
   const isLean = formatAllows(format, "values-once") && payloadBytes >= COMPACT_VALUE_BYTES_MIN;
   const stored = isLean ? { ...record, command: compactCommandValues(record.command) } : record;
-  if (payloadBytes < LARGE_BYTES) return encodeToSharedChunk(recordCodec, stored);
-  const writer = new ByteWriter(payloadBytesOf(stored.command) + SPARE_BYTES);
+  if (payloadBytes < COMPRESSED_BYTES_MIN) return encodeToSharedChunk(recordCodec, stored);
+  scratch ??= new Uint8Array(SCRATCH_BYTES);
+  const expectedBytes = payloadBytesOf(stored.command) + SPARE_BYTES;
+  const writer = new ByteWriter(expectedBytes > SCRATCH_BYTES ? expectedBytes : scratch);
   recordCodec.write(writer, stored);
-  return writer.detach(0);
+  const { written } = writer;
+  const compressed = formatAllows(format, "compression") ? compress(written) : undefined;
+  return compressed ?? (written.buffer === scratch.buffer ? written.slice() : written);
 }
 
-/** Decodes a record of the log; byte fields are views of it. Throws `WireFormatError`. */
+/** Decodes a record of the log; byte fields may be views of it. Throws `WireFormatError`. */
 export function decodeRecord(data: Uint8Array): LogRecord {
-  return decode(recordCodec, data);
+  return decode(recordCodec, isCompressed(data) ? decompress(data) : data);
 }

@@ -197,6 +197,8 @@ const FIRST_FORMATS = {
   "isolated-failures": 7,
   /** Schedules keep gaps. They, rates, retries and leases return from a wrong clock's future. */
   "rewound-times": 7,
+  /** Large values are compressed in log records, the store and images, and before encryption. */
+  compression: 7,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

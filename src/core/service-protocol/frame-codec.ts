@@ -10,7 +10,9 @@ export const FRAME_HEADER_BYTES = 8;
 
 /** Bodies up to this size share a buffer with their neighbours; larger ones are referenced. */
 const PACKED_BODY_BYTES_MAX = 16 * 1024;
-const FIRST_ALLOCATION_BYTES = 64 * 1024;
+const FIRST_ALLOCATION_BYTES = 128 * 1024;
+/** The buffer of an incomplete body grows by this factor, so that few bytes are copied twice. */
+const GROWTH = 8;
 
 /** A received message. */
 export interface Frame {
@@ -128,7 +130,7 @@ export class FrameDecoder {
   #reserve(needed: number, length: number): void {
     const partial = this.#partialBody as Uint8Array;
     if (needed <= partial.length) return;
-    const grown = new Uint8Array(Math.min(length, Math.max(needed, partial.length * 2)));
+    const grown = new Uint8Array(Math.min(length, Math.max(needed, partial.length * GROWTH)));
     grown.set(partial.subarray(0, this.#partialLength));
     this.#partialBody = grown;
   }

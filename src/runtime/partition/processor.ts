@@ -1,4 +1,5 @@
 import { assert } from "#base/assert";
+import { uncompressedLength } from "#base/compressed-header";
 import type { Logger } from "#base/logger";
 import type { CommittedEntry, LeadershipChange, PartitionLog, StateMachine } from "#cluster";
 import { ServerError } from "#core/errors/index";
@@ -173,7 +174,7 @@ export class PartitionProcessor implements StateMachine {
   applyBatch(entries: readonly CommittedEntry[], lastIndex: number): void | Promise<void> {
     const records = entries.map((entry) => this.#decode(entry));
     let bytes = 0;
-    for (const { data } of entries) bytes += data.length;
+    for (const { data } of entries) bytes += uncompressedLength(data);
     const start = { from: 0, loads: 0, end: { lastIndex, bytes } };
     this.tap?.push(entries);
     this.isStuck = false;

@@ -14,6 +14,8 @@ export const IMAGE_BLOCK_KINDS = {
   base: 4,
   /** A block of log records. */
   records: 5,
+  /** A block of one row, whose value is compressed. It needs the format for `compression`. */
+  compressedRow: 6,
 } as const;
 
 const BLOCK_HEAD_BYTES = 9;

@@ -4,12 +4,14 @@
  *
  * It is a sequence of blocks. The first has the format and the applied index. The following blocks
  * hold rows in key order, each as length and key (without the partition), then length and value.
- * The last block has the number of rows.
+ * A row whose value is compressed has a block to itself. The last block has the number of rows.
  */
+
 import { assert } from "#base/assert";
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { decode, encode } from "#base/wire-codec";
+import { compress, decompress } from "#compression";
 import type { KeyValueEngine, KeyValueSnapshot } from "#engine";
 import { partitionRange, TABLES, tablePrefix } from "../keys.ts";
 import {
@@ -25,7 +27,7 @@ import {
   readImageBlocks,
 } from "./image-blocks.ts";
 
-const { head: HEAD, rows: ROWS, end: END } = IMAGE_BLOCK_KINDS;
+const { head: HEAD, rows: ROWS, compressedRow: COMPRESSED_ROW, end: END } = IMAGE_BLOCK_KINDS;
 const FORMAT = "stet-partition-1";
 /** Bytes of rows after which a block ends; one row may be larger. */
 const BLOCK_BYTES = 128 * 1024;
@@ -56,6 +58,7 @@ export class PartitionImage {
   readonly index: number;
   readonly #snapshot: KeyValueSnapshot;
   readonly #partitionId: number;
+  readonly #compresses: boolean;
 
   /** Takes a snapshot of the tables as the engine holds them. Flush the store first. */
   static async take(engine: KeyValueEngine, partitionId: number): Promise<PartitionImage> {
@@ -64,14 +67,20 @@ export class PartitionImage {
       const metadata = await snapshot.get(tablePrefix(partitionId, TABLES.facts));
       const index =
         metadata === undefined ? 0 : decode(partitionMetadataCodec, metadata).appliedIndex;
-      return new PartitionImage(snapshot, partitionId, index);
+      return new PartitionImage(snapshot, partitionId, index, engine.compresses === true);
     } catch (error) {
       await snapshot.release();
       throw error;
     }
   }
 
-  private constructor(snapshot: KeyValueSnapshot, partitionId: number, index: number) {
+  private constructor(
+    snapshot: KeyValueSnapshot,
+    partitionId: number,
+    index: number,
+    compresses: boolean,
+  ) {
+    this.#compresses = compresses;
     this.#snapshot = snapshot;
     this.#partitionId = partitionId;
     this.index = index;
@@ -92,18 +101,22 @@ export class PartitionImage {
     const writer = new ByteWriter(2 * BLOCK_BYTES);
     yield { bytes: headOf(this.index), endsPart: false };
     let rowCount = 0;
+    let kind: number = ROWS;
     for await (const row of this.#snapshot.iterate(partitionRange(this.#partitionId))) {
       const key = row.key.subarray(PARTITION_BYTES);
       const endsPart = startsPart(key, key.length + row.value.length) && rowCount > 0;
-      if (endsPart || writer.length >= BLOCK_BYTES) {
-        yield { bytes: encodeImageBlock(ROWS, writer.written), endsPart };
+      // The metadata stays as it is, since `imageAfterLoss` rewrites it.
+      const compressed = this.#compresses && rowCount > 0 ? compress(row.value) : undefined;
+      if (endsPart || writer.length >= BLOCK_BYTES || compressed !== undefined || kind !== ROWS) {
+        yield { bytes: encodeImageBlock(kind, writer.written), endsPart };
         writer.cutTo(0);
       }
+      kind = compressed === undefined ? ROWS : COMPRESSED_ROW;
       writer.writeBytes(key);
-      writer.writeBytes(row.value);
+      writer.writeBytes(compressed ?? row.value);
       rowCount++;
     }
-    if (writer.length > 0) yield { bytes: encodeImageBlock(ROWS, writer.finish()), endsPart: true };
+    if (writer.length > 0) yield { bytes: encodeImageBlock(kind, writer.finish()), endsPart: true };
     writer.writeVarint(rowCount);
     yield { bytes: encodeImageBlock(END, writer.finish()), endsPart: true };
   }
@@ -160,10 +173,12 @@ export async function* readImageRows(
       while (reader.position < body.length) {
         rows.push({ key: reader.readBytes(), value: reader.readBytes() });
       }
-      rowCount += rows.length;
+    } else if (kind === COMPRESSED_ROW) {
+      rows.push({ key: reader.readBytes(), value: decompress(reader.readBytes()) });
     } else if (kind !== END || reader.readVarint() !== rowCount) {
       throw new WireFormatError("A partition image has lost rows");
     }
+    rowCount += rows.length;
     last = kind;
     yield { bytes, rows };
   }

@@ -1,5 +1,5 @@
 import { compactBytes } from "#base/copy-bytes";
-import { encodeToSharedChunk } from "#base/wire-codec";
+import { encodePresized } from "#base/wire-codec";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
@@ -36,6 +36,8 @@ const ENTRY_WEIGHT = 160;
  * `CachedJournal` object alive, and holds a copy of the first entry.
  */
 const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
+/** A stored entry has at most this many bytes besides its body. */
+const ENTRY_HEAD_BYTES = 32;
 /** Maximum of entries in one stored row. It bounds the row's size if entries are small. */
 const CHUNK_ENTRIES_MAX = 256;
 /** A stored row of a journal ends once its entries' bodies reach this many bytes. */
@@ -428,7 +430,10 @@ export class JournalTable {
       }
       const chunk = { entries: recent.slice(first, end) };
       const key = numberedInvocationKey(this.#prefix, journal.name, journal.writtenLength);
-      batch.put(key, encodeToSharedChunk(journalChunkCodec, chunk));
+      batch.put(
+        key,
+        encodePresized(journalChunkCodec, chunk, bytes + (end - first) * ENTRY_HEAD_BYTES),
+      );
       noteJournalRow(journal, journal.writtenLength);
       journal.writtenLength = end + recentFrom;
     }

@@ -1,6 +1,8 @@
 /** Restores a partition from a backup: an image, optionally rolled forward by replaying records. */
+
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
+import { uncompressedLength } from "#base/compressed-header";
 import type { CommittedEntry } from "#cluster";
 import { decodeRecord } from "#core/records/command-codec";
 import { NEWEST_FORMAT } from "#core/records/formats";
@@ -81,13 +83,15 @@ async function replay(
   for await (const block of blocks) {
     const isNext = ({ index }: CommittedEntry) => index > store.appliedIndex && index <= upTo;
     const entries = decodeLogEntries(block).filter(isNext);
-    for (let from = 0; from < entries.length; from += BATCH_RECORDS) {
-      await applyAll(store, entries.slice(from, from + BATCH_RECORDS));
+    for (let from = 0, to = 0; from < entries.length; from = to) {
+      while (to < entries.length && to - from < BATCH_RECORDS && bytes < FLUSH_BYTES) {
+        bytes += uncompressedLength((entries[to++] as CommittedEntry).data);
+      }
+      await applyAll(store, entries.slice(from, to));
+      if (bytes < FLUSH_BYTES) continue;
+      await flusher.flush();
+      bytes = 0;
     }
-    bytes += block.body.length;
-    if (bytes < FLUSH_BYTES) continue;
-    await flusher.flush();
-    bytes = 0;
   }
   store.advance(upTo);
   await flusher.flush();

@@ -1,0 +1,125 @@
+/** Compresses the payloads inside records and rows. The README has the format. */
+import { ByteReader, WireFormatError } from "#base/byte-reader";
+import { ByteWriter } from "#base/byte-writer";
+import {
+  COMPRESSED_HEADER_BYTES,
+  isCompressed,
+  uncompressedLength,
+  writeCompressedHeader,
+} from "#base/compressed-header";
+import { COMPRESSED_BYTES_MIN, findPayloads } from "./find-payloads.ts";
+import { FrameCache } from "./frame-cache.ts";
+import { compressFrame, decompressFrame, frameBytesMax } from "./zstd.ts";
+
+const MEBIBYTE = 1024 * 1024;
+/** Larger values stay as they are, since they would block the event loop for more than 0.1 s. */
+const COMPRESSED_BYTES_MAX = 16 * MEBIBYTE;
+/** A payload has one frame for each block of this size. */
+const BLOCK_BYTES = MEBIBYTE;
+/** The cache holds the frames of all records that are applied and not yet in the store. */
+const CACHE_BYTES = 16 * MEBIBYTE;
+/** A larger result is not worth the time that every reader needs for it. */
+const RATIO_MAX = 7 / 8;
+const SAMPLES = 256;
+/** That many random bytes have 162 different values on average, and text has fewer than 100. */
+const RANDOM_VALUES_MIN = 140;
+const NOTHING = new Uint8Array(0);
+
+let workspace: ReturnType<typeof createWorkspace> | undefined;
+const seen = new Uint8Array(256);
+
+/** A process that never meets a large value allocates none of this. */
+function createWorkspace() {
+  return {
+    cache: new FrameCache(CACHE_BYTES),
+    frame: new Uint8Array(frameBytesMax(BLOCK_BYTES)),
+    output: new Uint8Array(BLOCK_BYTES),
+  };
+}
+
+/**
+ * Returns the compressed bytes, which the caller owns, or undefined if compression does not pay.
+ * @param prefix precedes the result. Remove it before you decompress.
+ */
+export function compress(plain: Uint8Array, prefix: Uint8Array = NOTHING): Uint8Array | undefined {
+  if (plain.length < COMPRESSED_BYTES_MIN || plain.length > COMPRESSED_BYTES_MAX) return undefined;
+  if (looksRandom(plain)) return undefined;
+  workspace ??= createWorkspace();
+  const writer = new ByteWriter(workspace.output);
+  writer.writeRaw(prefix);
+  writer.reserveView(COMPRESSED_HEADER_BYTES);
+  let position = 0;
+  for (const [first, end] of findPayloads(plain)) {
+    for (let start = first; start < end; start += BLOCK_BYTES) {
+      const block = plain.subarray(start, Math.min(start + BLOCK_BYTES, end));
+      const frame = frameOf(block, workspace);
+      if (frame.length === 0) continue;
+      writer.writeBytes(plain.subarray(position, start));
+      writer.writeVarint(block.length);
+      writer.writeBytes(frame);
+      position = start + block.length;
+    }
+  }
+  if (writer.length + plain.length - position > plain.length * RATIO_MAX) return undefined;
+  writer.writeBytes(plain.subarray(position));
+  const result = writer.finish();
+  writeCompressedHeader(result.subarray(prefix.length), plain.length);
+  return result;
+}
+
+/**
+ * Reverses `compress`. The caller owns the result.
+ * @throws WireFormatError
+ */
+export function decompress(compressed: Uint8Array): Uint8Array {
+  const length = uncompressedLength(compressed);
+  requireIntact(isCompressed(compressed) && length <= COMPRESSED_BYTES_MAX);
+  workspace ??= createWorkspace();
+  const { cache } = workspace;
+  const plain = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+  const reader = new ByteReader(compressed.subarray(COMPRESSED_HEADER_BYTES));
+  let position = 0;
+  const take = (count: number): Uint8Array => {
+    position += count;
+    requireIntact(position <= length);
+    return plain.subarray(position - count, position);
+  };
+  for (;;) {
+    const literal = reader.readBytes();
+    take(literal.length).set(literal);
+    if (!reader.hasMore) break;
+    const block = take(reader.readVarint());
+    const frame = reader.readBytes();
+    decompressFrame(frame, block);
+    cache.add(cache.hashOf(block), frame);
+  }
+  requireIntact(position === length);
+  return plain;
+}
+
+/** Returns a view that is valid until the next call. It is empty if the block does not shrink. */
+function frameOf(block: Uint8Array, { cache, frame: target }: NonNullable<typeof workspace>) {
+  const hash = cache.hashOf(block);
+  const known = cache.get(hash);
+  if (known !== undefined) return known;
+  const length = compressFrame(block, target);
+  const frame = length > block.length * RATIO_MAX ? NOTHING : target.subarray(0, length);
+  cache.add(hash, frame);
+  return frame;
+}
+
+/** Recognizes images, archives and ciphertext by a sample, so that they cost next to nothing. */
+function looksRandom(bytes: Uint8Array): boolean {
+  seen.fill(0);
+  let values = 0;
+  for (let i = 0; i < SAMPLES; i++) {
+    const byte = bytes[Math.floor((i * bytes.length) / SAMPLES)] as number;
+    if (seen[byte] === 0) values++;
+    seen[byte] = 1;
+  }
+  return values >= RANDOM_VALUES_MIN;
+}
+
+function requireIntact(isIntact: boolean): void {
+  if (!isIntact) throw new WireFormatError("A compressed value has a corrupt header or length");
+}

@@ -1,0 +1,169 @@
+/**
+ * Stores large values compressed, and gives all readers the original bytes.
+ *
+ * A value may be any bytes of a user, also from before compression, so no fixed prefix could
+ * identify a compressed one. Each store therefore has a random mark, which never leaves it. The
+ * mark is stored under the empty key, in the batch of the first compressed value.
+ */
+import { randomBytes } from "node:crypto";
+import { COMPRESSED_BYTES_MIN, compress, decompress } from "#compression";
+import type {
+  KeyRange,
+  KeyValueEngine,
+  KeyValueReader,
+  KeyValueRow,
+  KeyValueSnapshot,
+  ReadOnlyStore,
+  ScanOptions,
+} from "./key-value-engine.ts";
+import { BATCH_DELETE, BATCH_PUT, WriteBatch } from "./write-batch.ts";
+
+const MARK_KEY = new Uint8Array(0);
+const MARK_BYTES = 16;
+const FIRST_KEY = Uint8Array.of(0);
+
+/** @param mayCompress returns whether every build that may open the store can decompress */
+export async function withCompression(
+  engine: KeyValueEngine,
+  mayCompress: () => boolean,
+): Promise<KeyValueEngine> {
+  return new CompressingEngine(engine, await readMark(engine), mayCompress);
+}
+
+export async function withDecompression(store: ReadOnlyStore): Promise<ReadOnlyStore> {
+  const mark = await readMark(store);
+  if (mark === undefined) return store;
+  return Object.assign(new DecompressingReader(store, mark), { close: () => store.close() });
+}
+
+/** Closes the store if the read fails, since the caller then never gets it. */
+async function readMark(store: ReadOnlyStore): Promise<Uint8Array | undefined> {
+  try {
+    return await store.get(MARK_KEY);
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+}
+
+class DecompressingReader implements KeyValueReader {
+  readonly #reader: KeyValueReader;
+  protected readonly mark: Uint8Array;
+
+  constructor(reader: KeyValueReader, mark: Uint8Array) {
+    this.#reader = reader;
+    this.mark = mark;
+  }
+
+  get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    return this.#reader.get(key).then((value) => value && this.#plain(value));
+  }
+
+  async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
+    return (await this.#reader.getMany(keys)).map((value) => value && this.#plain(value));
+  }
+
+  async scan(range: KeyRange, options?: ScanOptions): Promise<KeyValueRow[]> {
+    const rows = await this.#reader.scan(withoutMark(range), options);
+    let bytesLeft = options?.bytesMax ?? Number.POSITIVE_INFINITY;
+    for (let i = 0; i < rows.length; i++) {
+      const stored = rows[i] as KeyValueRow;
+      const row = this.#plainRow(stored);
+      rows[i] = row;
+      bytesLeft -= row.value.length;
+      if (bytesLeft <= 0 && row !== stored) return rows.slice(0, i + 1);
+    }
+    return rows;
+  }
+
+  async *iterate(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValueRow> {
+    for await (const row of this.#reader.iterate(withoutMark(range), options)) {
+      yield this.#plainRow(row);
+    }
+  }
+
+  #plainRow(row: KeyValueRow): KeyValueRow {
+    const value = this.#plain(row.value);
+    return value === row.value ? row : { key: row.key, value };
+  }
+
+  #plain(value: Uint8Array): Uint8Array {
+    if (value.length <= MARK_BYTES) return value;
+    for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.mark[i]) return value;
+    return decompress(value.subarray(MARK_BYTES));
+  }
+}
+
+class CompressingEngine extends DecompressingReader implements KeyValueEngine {
+  readonly #engine: KeyValueEngine;
+  readonly #mayCompress: () => boolean;
+  #isMarkWritten: boolean;
+
+  constructor(engine: KeyValueEngine, mark: Uint8Array | undefined, mayCompress: () => boolean) {
+    super(engine, mark ?? randomBytes(MARK_BYTES));
+    this.#engine = engine;
+    this.#mayCompress = mayCompress;
+    this.#isMarkWritten = mark !== undefined;
+  }
+
+  get directory(): string | undefined {
+    return this.#engine.directory;
+  }
+
+  get isFull(): boolean {
+    return this.#engine.isFull === true;
+  }
+
+  get compresses(): boolean {
+    return this.#mayCompress();
+  }
+
+  snapshot(): KeyValueSnapshot {
+    const snapshot = this.#engine.snapshot();
+    const reader = new DecompressingReader(snapshot, this.mark);
+    return Object.assign(reader, { release: () => snapshot.release() });
+  }
+
+  write(batch: WriteBatch): Promise<void> {
+    const isCompressed = this.compresses && batch.second.some(isLarge);
+    return this.#engine.write(isCompressed ? this.#compressed(batch) : batch);
+  }
+
+  flush(): Promise<void> {
+    return this.#engine.flush();
+  }
+
+  async compact(): Promise<void> {
+    await this.#engine.compact?.();
+  }
+
+  statistics(properties: readonly string[]) {
+    return this.#engine.statistics(properties);
+  }
+
+  close(): Promise<void> {
+    return this.#engine.close();
+  }
+
+  #compressed({ kinds, first, second }: WriteBatch): WriteBatch {
+    const batch = new WriteBatch();
+    if (!this.#isMarkWritten) batch.put(MARK_KEY, this.mark);
+    // An engine takes no further write after one has failed.
+    this.#isMarkWritten = true;
+    for (let i = 0; i < kinds.length; i++) {
+      const [key, value] = [first[i] as Uint8Array, second[i] as Uint8Array];
+      if (kinds[i] === BATCH_PUT) batch.put(key, compress(value, this.mark) ?? value);
+      else if (kinds[i] === BATCH_DELETE) batch.delete(key);
+      else batch.deleteRange(key, value);
+    }
+    return batch;
+  }
+}
+
+function isLarge({ length }: Uint8Array): boolean {
+  return length >= COMPRESSED_BYTES_MIN;
+}
+
+function withoutMark(range: KeyRange): KeyRange {
+  return range.start.length > 0 ? range : { start: FIRST_KEY, end: range.end };
+}
