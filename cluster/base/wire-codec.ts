@@ -208,7 +208,6 @@ export function lazyCodec<T>(make: () => Codec<T>): Codec<T> {
 // `cutTo(0)`.
 const ownedWriter = new ByteWriter(64 * 1024);
 const sharingWriter = new ByteWriter(64 * 1024);
-const SHARED_BYTES_MAX = 8 * 1024;
 
 /** Encodes one value; the caller owns the result. */
 export function encode<T>(codec: Codec<T>, value: T): Uint8Array {
@@ -230,17 +229,6 @@ export function encodeTagged<T>(tag: number, codec: Codec<T>, value: T): Uint8Ar
 export function encodeToSharedChunk<T>(codec: Codec<T>, value: T): Uint8Array {
   codec.write(sharingWriter.cutTo(0), value);
   return sharingWriter.finishShared();
-}
-
-/**
- * Encodes like `encodeToSharedChunk`, but gives a large value a buffer of the expected size. It
- * would otherwise end the chunk, and get one of up to twice its size.
- */
-export function encodePresized<T>(codec: Codec<T>, value: T, expectedBytes: number): Uint8Array {
-  if (expectedBytes < SHARED_BYTES_MAX) return encodeToSharedChunk(codec, value);
-  const writer = new ByteWriter(expectedBytes);
-  codec.write(writer, value);
-  return writer.written;
 }
 
 /** Decodes one value; byte fields may be views of `source`. Throws `WireFormatError`. */

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { assert } from "#base/assert";
 import { errorMessage } from "#base/error-message";
+import { BlobReclaimer, type CompactableSession } from "./blob-reclaimer.ts";
 import { withCompression, withDecompression } from "./compressing-engine.ts";
 import { isCorruption } from "./corruption.ts";
 import { type EngineStatistics, parseRocksDbStatistics } from "./engine-statistics.ts";
@@ -43,6 +44,8 @@ export interface RocksDbOptions {
   onDamage?(error: Error): void;
   /** Called when writes start waiting for disk space, and when they resume. */
   onFull?(isFull: boolean): void;
+  /** Called if the space of deleted values could not be freed. The engine tries again. */
+  onReclaimFailure?(error: unknown): void;
 }
 
 const EMPTY = new Uint8Array(0);
@@ -51,7 +54,7 @@ const BACKGROUND_JOBS_MAX = 2;
 /**
  * Values of this size or more are written to separate blob files, which compaction does not copy.
  */
-const LARGE_VALUE_BYTES = 32 * 1024;
+const LARGE_VALUE_BYTES = 16 * 1024;
 /**
  * Size of a blob file. It is kept small, since a file is deleted only once none of its values is
  * live.
@@ -115,7 +118,7 @@ interface NativeRange {
   readonly capacity: number;
 }
 
-interface NativeSession {
+interface NativeSession extends CompactableSession {
   ready(): Promise<void>;
   snapshot(): NativeSession;
   iterator(range: NativeRange): NativeIterator;
@@ -123,9 +126,6 @@ interface NativeSession {
   write(options: { readonly capacity: number; readonly autoDestroy: true }): NativeWriteBatch;
   flush(): Promise<void>;
   compact(): Promise<void>;
-  getProperty(name: string): Promise<string | undefined>;
-  /** Returns the size of a range's rows in table files, not counting the rows in memory. */
-  approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
   close(): Promise<void>;
 }
 
@@ -407,12 +407,17 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   #isFull = false;
   readonly #closing = new AbortController();
   readonly #options: RocksDbOptions;
+  readonly #reclaimer: BlobReclaimer;
   readonly directory: string;
 
   constructor(session: NativeSession, directory: string, options: RocksDbOptions) {
     super(session, options.onDamage);
     this.directory = directory;
     this.#options = options;
+    this.#reclaimer = new BlobReclaimer(session, directory, (error) => {
+      this.noted(error);
+      options.onReclaimFailure?.(error);
+    });
   }
 
   get isFull(): boolean {
@@ -456,6 +461,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
    */
   async close(): Promise<void> {
     this.#closing.abort();
+    await this.#reclaimer.close();
     await this.#running;
     await this.session.close();
   }
@@ -494,6 +500,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
       for (const { batch } of writes) addOperations(native, batch);
       try {
         await native.flush();
+        this.#reclaimer.noteWrite();
         this.#setFull(false);
         return;
       } catch (error) {

@@ -84,6 +84,7 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
         onDamage,
         mayCompress: () => formatAllows(format(), "compression"),
         onFailure: parts.onFatal,
+        onReclaimFailure: (error) => logger.warn("The store failed to free disk space", { error }),
         onFull: (isFull) => {
           if (isFull) logger.error("The store waits for space on its disk");
           else logger.info("The store has space again");
