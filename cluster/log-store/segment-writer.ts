@@ -1,5 +1,5 @@
 import { assert, assertPresent } from "#base/assert";
-import type { Scheduler } from "#base/clock";
+import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { DiskCallback, LogDisk, LogFile } from "./log-disk.ts";
 import {
@@ -51,6 +51,11 @@ const GROWTH = 4;
  * batches.
  */
 const SPARE_BATCH_BYTES_MAX = 4 * 1024 * 1024;
+/**
+ * A compaction frees several segments together. This many wait for this long to become the spare,
+ * since a busy log would otherwise write as many zeros as records.
+ */
+const RECYCLING = { segmentsMax: 4, waitMs: 30_000 };
 const RETRY_MS = 1000;
 const REMOVAL_RETRY_MS = 10_000;
 const NO_SPACE_CODES: ReadonlySet<string | undefined> = new Set(["ENOSPC", "EDQUOT", "EROFS"]);
@@ -74,6 +79,8 @@ export class SegmentWriter {
   /** Segments that are no longer needed and wait to be removed from disk. */
   readonly #removals: RecoveredSegment[] = [];
   #isRemoving = false;
+  /** Runs while the log fills its segments fast enough to reuse those in `#removals`. */
+  #recycling: ScheduledCall | undefined;
   #isWriting = false;
   #isFull = false;
   #isClosed = false;
@@ -186,6 +193,7 @@ export class SegmentWriter {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#recycling?.cancel();
     this.#file?.close();
     this.#file = undefined;
     if (this.#runningCount === 0) return;
@@ -268,6 +276,15 @@ export class SegmentWriter {
     this.#segments.push(segment);
     this.#position = segment.end;
     this.#currentBytes = segment.bytes;
+    this.#recycling?.cancel();
+    this.#recycling = this.#options.scheduler.after(RECYCLING.waitMs, () => this.#endRecycling());
+    this.#removeNext();
+  }
+
+  #endRecycling(): void {
+    this.#recycling?.cancel();
+    this.#recycling = undefined;
+    this.#removeNext();
   }
 
   #finishWrite(): void {
@@ -301,13 +318,21 @@ export class SegmentWriter {
 
   #removeNext(): void {
     if (this.#isRemoving || this.#isClosed) return;
-    const segment = this.#removals.shift();
-    if (segment === undefined) return;
+    const [segment] = this.#removals;
+    if (segment === undefined || this.#waitsForReuse(segment)) return;
+    this.#removals.shift();
     this.#isRemoving = true;
     this.#removeSegment(segment, () => {
       this.#isRemoving = false;
       this.#removeNext();
     });
+  }
+
+  #waitsForReuse({ bytes }: RecoveredSegment): boolean {
+    const { disk, segmentBytes } = this.#options;
+    if (this.#recycling === undefined || !(this.#hasSpare || this.#isPreparing)) return false;
+    const hasSpace = (disk.spareBytes ?? 0) > RECYCLING.segmentsMax * segmentBytes;
+    return hasSpace && bytes === segmentBytes && this.#removals.length <= RECYCLING.segmentsMax;
   }
 
   #removeSegment(segment: RecoveredSegment, callback: () => void): void {
@@ -370,6 +395,7 @@ export class SegmentWriter {
       }
       if (!error) return callback();
       if (!NO_SPACE_CODES.has(error.code)) return this.#options.onFailure(error);
+      this.#endRecycling();
       if (this.#isWriting) this.#setFull(true);
       this.#options.scheduler.after(RETRY_MS, () => {
         if (!this.#isClosed) this.#persist(operation, callback);
