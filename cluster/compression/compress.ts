@@ -37,6 +37,11 @@ function createWorkspace() {
   };
 }
 
+/** Drops the cached frames, which may hold contents whose encryption key was destroyed. */
+export function forgetFrames(): void {
+  workspace = undefined;
+}
+
 /**
  * Returns the compressed bytes, which the caller owns, or undefined if compression does not pay.
  * @param prefix precedes the result. Remove it before you decompress.

@@ -254,6 +254,7 @@ export {
 export { DecryptedContentCaches, type IsScopeKeyDestroyed } from "./security/content-caches.ts";
 export type { EncryptionContext } from "./security/encrypted-form.ts";
 export {
+  COMPRESSED_KIND_BIT,
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
   ENCRYPTED_MARK_BYTES,

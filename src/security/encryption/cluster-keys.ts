@@ -4,6 +4,7 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { Membership, NodeCalls } from "#cluster";
+import { forgetFrames } from "#compression";
 import type { EncryptionKeysReport, KeyDestructionReport } from "#core/api-types/operators";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
@@ -213,7 +214,9 @@ export class ClusterKeys {
     this.#encryption = new Encryption(
       keyDocument && keyRingOf(keyDocument),
       keyDocument?.isActive === true,
+      () => formatAllows(this.#options.format(), "compression"),
     );
+    forgetFrames();
     const hasChanged = keyDocument?.destroyed.length !== before?.destroyed.length;
     if (hasChanged) for (const listener of this.#listeners) listener();
     if (keyDocument?.isActive && !before?.isActive)

@@ -17,8 +17,8 @@ export class Encryption {
   readonly isActive: boolean;
   readonly #views = new WeakMap<PartitionState, PartitionState>();
 
-  constructor(keys: KeyRing | undefined, isActive: boolean) {
-    this.#encryptor = new Encryptor(keys, isActive);
+  constructor(keys: KeyRing | undefined, isActive: boolean, mayCompress?: () => boolean) {
+    this.#encryptor = new Encryptor(keys, isActive, mayCompress);
     this.decryptor = new ContentDecryptor(this.#encryptor);
     this.isActive = isActive;
   }

@@ -6,8 +6,10 @@ import {
   randomBytes,
 } from "node:crypto";
 import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
+import { compress, decompress } from "#compression";
 import {
   addDueTimeToJson,
+  COMPRESSED_KIND_BIT,
   concatBytes,
   concatJsonLists,
   decodeInputPayload,
@@ -20,6 +22,7 @@ import {
   splitDueTime,
   unpackEncryptedParts,
 } from "#core/model/index";
+import { addPadding, removePadding } from "./compressed-contents.ts";
 import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
 import { damagedDataError, keyDestroyedError, keysUnknownError } from "./problems.ts";
 
@@ -74,13 +77,16 @@ export class Encryptor {
   readonly #head = new Uint8Array(HEAD_BYTES);
   /** The nonce: this session's random bytes, followed by a counter. */
   readonly #nonce = new Uint8Array(NONCE_END - HEAD_BYTES);
+  readonly #mayCompress: () => boolean;
   #count = 0;
 
   /**
    * @param keys     undefined as long as the cluster has none
    * @param isActive whether the cluster encrypts new contents
+   * @param mayCompress returns whether all nodes can read compressed contents
    */
-  constructor(keys: KeyRing | undefined, isActive: boolean) {
+  constructor(keys: KeyRing | undefined, isActive: boolean, mayCompress = () => false) {
+    this.#mayCompress = mayCompress;
     this.#keys = keys;
     this.#isAllEncrypted = isActive && keys?.isFromStart === true;
     this.#nonce.set(randomBytes(SESSION_BYTES));
@@ -108,6 +114,13 @@ export class Encryptor {
     series?: string,
   ): Uint8Array {
     if (plain.length === 0 && kind === ENCRYPTED_KINDS.value) return plain;
+    // Deterministic bytes must not depend on the version of zstd.
+    const compressed = series === undefined && this.#mayCompress() ? compress(plain) : undefined;
+    if (compressed === undefined) return this.#encipher(scope, plain, kind, series);
+    return addPadding(this.#encipher(scope, compressed, kind | COMPRESSED_KIND_BIT), plain.length);
+  }
+
+  #encipher(scope: string | undefined, plain: Uint8Array, kind: number, series?: string) {
     const { number, key } = this.#requireKeys().ofScope(scope);
     const encrypted = allocate(ENCRYPTED_BYTES_MIN + plain.length);
     const head = this.#head;
@@ -176,7 +189,7 @@ export class Encryptor {
   encryptText(scope: string | undefined, text: string, series?: string): string {
     if (text === "") return text;
     const encrypted = asBuffer(
-      this.encrypt(scope, encoder.encode(text), ENCRYPTED_KINDS.value, series),
+      this.#encipher(scope, encoder.encode(text), ENCRYPTED_KINDS.value, series),
     );
     return TEXT_PREFIX + encrypted.toString("base64url");
   }
@@ -195,7 +208,7 @@ export class Encryptor {
    */
   encryptSecret(purpose: string, text: string): string {
     const plain = encoder.encode(JSON.stringify([purpose, text]));
-    return asBuffer(this.encrypt(undefined, plain, ENCRYPTED_KINDS.secret)).toString("base64url");
+    return asBuffer(this.#encipher(undefined, plain, ENCRYPTED_KINDS.secret)).toString("base64url");
   }
 
   /**
@@ -225,7 +238,12 @@ export class Encryptor {
   /** Returns the plaintext, or undefined unless this cluster encrypted these bytes as `kind`. */
   #tryToDecrypt(encrypted: Uint8Array, kind: number): Uint8Array | undefined {
     if (encryptedKindOf(encrypted) !== kind) return undefined;
-    return this.#findRecent(encrypted) ?? this.#decipher(asBuffer(encrypted));
+    if (encrypted[KIND_BYTE] === kind) {
+      return this.#findRecent(encrypted) ?? this.#decipher(asBuffer(encrypted));
+    }
+    const unpadded = removePadding(encrypted);
+    const compressed = unpadded && this.#decipher(asBuffer(unpadded));
+    return compressed && decompress(compressed);
   }
 
   #requireKeys(): KeyRing {

@@ -42,6 +42,9 @@ export const ENCRYPTED_KINDS = {
   secret: 0x53,
 } as const;
 
+/** A `value` or `input` has this bit in its kind byte if it was compressed before encryption. */
+export const COMPRESSED_KIND_BIT = 0x80;
+
 /** The size of an encrypted empty value, which is the smallest possible. */
 export const ENCRYPTED_BYTES_MIN = 44;
 
@@ -83,7 +86,11 @@ const encoder = new TextEncoder();
 export function encryptedKindOf(bytes: Uint8Array): number | undefined {
   // Most values fail this first, cheap check.
   if (bytes[0] !== MARK[0] || bytes.length < ENCRYPTED_BYTES_MIN) return undefined;
-  return MARK.every((byte, i) => bytes[i] === byte) ? bytes[MARK.length] : undefined;
+  if (!MARK.every((byte, i) => bytes[i] === byte)) return undefined;
+  const kind = (bytes[MARK.length] as number) & ~COMPRESSED_KIND_BIT;
+  return kind === ENCRYPTED_KINDS.value || kind === ENCRYPTED_KINDS.input
+    ? kind
+    : bytes[MARK.length];
 }
 
 /** Writes the mark and the kind at the start of `bytes`. */
