@@ -2,6 +2,7 @@
 export const BATCH_PUT = 0;
 export const BATCH_DELETE = 1;
 export const BATCH_DELETE_RANGE = 2;
+const NO_ARENA = new Uint8Array(0);
 
 /**
  * Builds one atomic write in flat arrays: operation `i` is (`kinds[i]`, `first[i]`, `second[i]`).
@@ -19,6 +20,20 @@ export class WriteBatch {
    */
   readonly second: Uint8Array[] = [];
   #bytes = 0;
+  #arena: Uint8Array;
+
+  /** @param arena memory for `allocate`, which the caller may reuse once the write has completed */
+  constructor(arena: Uint8Array = NO_ARENA) {
+    this.#arena = arena;
+  }
+
+  /** Returns memory for a large value of this batch. It may hold bytes of an earlier batch. */
+  allocate(length: number): Uint8Array {
+    if (length > this.#arena.length) return new Uint8Array(length);
+    const bytes = this.#arena.subarray(0, length);
+    this.#arena = this.#arena.subarray(length);
+    return bytes;
+  }
 
   /** Number of operations. */
   get count(): number {

@@ -25,6 +25,9 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Count buffers as part of the heap. By default, every 64 MB of new buffers start a full
   // collection, before a cheap one of the young generation could free them.
   ["--no-external-memory-accounted-in-global-limit", "--external-memory-accounted-in-global-limit"],
+  // Collect the young generation after 32 MB of new buffers instead of 64. The launcher has fixed
+  // its size, so this flag changes nothing else.
+  ["--scavenger-max-new-space-capacity-mb=32", "--scavenger-max-new-space-capacity-mb=16"],
 ];
 
 /** Sets the tuned flags. Call this once the process has loaded the code that it needs. */

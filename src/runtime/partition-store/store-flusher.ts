@@ -1,6 +1,8 @@
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import type { PartitionStore } from "./partition-store.ts";
 
+const ARENA_BYTES = 6 * 1024 * 1024;
+
 /** A subset of a node's partitions: those for which `id % count === index`. */
 export interface FlushGroup {
   readonly index: number;
@@ -14,6 +16,8 @@ export interface FlushGroup {
 export class StoreFlusher {
   readonly #engine: KeyValueEngine;
   readonly #stores = new Set<PartitionStore>();
+  /** The large rows of all batches are encoded here. Pages take memory only once they are used. */
+  readonly #arena = new Uint8Array(ARENA_BYTES);
   #writing: Promise<void> | undefined;
 
   constructor(engine: KeyValueEngine) {
@@ -64,7 +68,7 @@ export class StoreFlusher {
       if (isSelected && store.dirtyCount > 0) dirty.push(store);
     }
     if (dirty.length === 0) return 0;
-    const batch = new WriteBatch();
+    const batch = new WriteBatch(this.#arena);
     for (const store of dirty) store.collect(batch);
     this.#writing = this.#write(batch, dirty);
     await this.#writing;

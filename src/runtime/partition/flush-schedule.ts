@@ -30,8 +30,11 @@ const FLUSH_RECORDS = 8_000;
  * replay after a crash.
  */
 const BACKLOG_RECORDS_MAX = 20_000;
-/** Byte equivalents of `FLUSH_RECORDS` and `BACKLOG_RECORDS_MAX`. */
-const FLUSH_BYTES = 16 * 1024 * 1024;
+/**
+ * Byte equivalents of `FLUSH_RECORDS` and `BACKLOG_RECORDS_MAX`. Large values are written early,
+ * so that they become garbage before V8 moves them to its old generation.
+ */
+const FLUSH_BYTES = 4 * 1024 * 1024;
 const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
 /**
  * Applying a batch of records up to this size does not wait at `BACKLOG_BYTES_MAX`, so that large

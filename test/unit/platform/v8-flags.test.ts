@@ -27,6 +27,8 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
     "--no-memory-reducer-favors-memory",
+    "--external-memory-accounted-in-global-limit",
+    "--scavenger-max-new-space-capacity-mb=16",
   ];
   const [more] = tagsOf("tell()", tuned);
 

@@ -1,5 +1,6 @@
+import { ByteWriter } from "#base/byte-writer";
 import { compactBytes } from "#base/copy-bytes";
-import { encodePresized } from "#base/wire-codec";
+import { encodeToSharedChunk } from "#base/wire-codec";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
@@ -428,12 +429,8 @@ export class JournalTable {
         bytes += (recent[end] as JournalEntry).body.length;
         end++;
       }
-      const chunk = { entries: recent.slice(first, end) };
       const key = numberedInvocationKey(this.#prefix, journal.name, journal.writtenLength);
-      batch.put(
-        key,
-        encodePresized(journalChunkCodec, chunk, bytes + (end - first) * ENTRY_HEAD_BYTES),
-      );
+      batch.put(key, encodeRow(batch, recent.slice(first, end), bytes));
       noteJournalRow(journal, journal.writtenLength);
       journal.writtenLength = end + recentFrom;
     }
@@ -466,6 +463,13 @@ export class JournalTable {
     journal.recent = recent.slice(written.length);
     journal.recentFrom = writtenLength;
   }
+}
+
+function encodeRow(batch: WriteBatch, entries: readonly JournalEntry[], bodyBytes: number) {
+  if (bodyBytes <= SHORT_BYTES_MAX) return encodeToSharedChunk(journalChunkCodec, { entries });
+  const writer = new ByteWriter(batch.allocate(bodyBytes + entries.length * ENTRY_HEAD_BYTES));
+  journalChunkCodec.write(writer, { entries });
+  return writer.written;
 }
 
 function withCompactBody({ type, body, appendedAtMs }: JournalEntry): JournalEntry {
