@@ -28,13 +28,20 @@ export const COUNT_NAMES = ["write syscalls", ...Object.keys(SERIES)] as readonl
 
 /** Reads what the nodes have done since they started, all together. */
 export async function readCounts(nodes: readonly CountedNode[]): Promise<Counts> {
-  const lines = (await Promise.all(nodes.map(readMetrics))).flat();
+  const lines = (await Promise.all(nodes.map(({ address }) => readMetrics(address)))).flat();
   return countsOf((name) => {
     if (name === "write syscalls") return sum(nodes.map(({ pid }) => writeCalls(pid)));
-    const series = lines.filter((line) => SERIES[name].test(line));
-    if (series.length === 0) return Number.NaN;
-    return sum(series.map((line) => Number(line.slice(line.lastIndexOf(" ")))));
+    return sumSeries(lines, SERIES[name]);
   });
+}
+
+/** Reads how many bytes the nodes have written to their logs, and handed to RocksDB. */
+export async function readWrittenBytes(addresses: readonly string[]) {
+  const lines = (await Promise.all(addresses.map(readMetrics))).flat();
+  return {
+    log: sumSeries(lines, /^restate_log_server_store_bytes_total\b/),
+    store: sumSeries(lines, /^restate_rocksdb_bytes_written_total\b/),
+  };
 }
 
 export function countsPerCall(before: Counts, after: Counts, calls: number): Counts {
@@ -49,10 +56,16 @@ export function formatCounts(samples: readonly Counts[]): readonly string[] {
   });
 }
 
-async function readMetrics({ address }: CountedNode): Promise<readonly string[]> {
+async function readMetrics(address: string): Promise<readonly string[]> {
   const answer = await fetch(`http://${address}/metrics`);
   if (!answer.ok) throw new Error(`${address} has no metrics: ${await answer.text()}`);
   return (await answer.text()).split("\n");
+}
+
+function sumSeries(lines: readonly string[], pattern: RegExp): number {
+  const series = lines.filter((line) => pattern.test(line));
+  if (series.length === 0) return Number.NaN;
+  return sum(series.map((line) => Number(line.slice(line.lastIndexOf(" ")))));
 }
 
 function countsOf(read: (name: CountName) => number): Counts {

@@ -79,7 +79,10 @@ export class Deployment {
     this.port = port;
   }
 
-  static async start(kind: DeploymentKind | "shop" | "limits", port: number): Promise<Deployment> {
+  static async start(
+    kind: DeploymentKind | "shop" | "limits" | "real-work",
+    port: number,
+  ): Promise<Deployment> {
     const child = new ForkedProcess<DeploymentReport>(
       join(import.meta.dirname, "deployment", `${kind}.ts`),
     );

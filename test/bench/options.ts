@@ -3,6 +3,7 @@ import { parseArgs } from "node:util";
 import { readFlags, UsageError } from "../fixtures/usage-error.ts";
 import { AGENT } from "./agent.ts";
 import type { DeploymentKind } from "./helpers.ts";
+import { REAL_WORKLOADS } from "./load/jobs.ts";
 import type { Target } from "./servers.ts";
 import { AT_LEADER, TIMERS, WORKLOADS } from "./workloads.ts";
 
@@ -17,6 +18,8 @@ const SCALE_PARTS = [
   "outage",
   "slow-recovery",
   "overload",
+  "large-store",
+  "waiting-messages",
 ] as const;
 /** These parts can measure an earlier revision. */
 const OUTAGE_PARTS: readonly string[] = ["outage", "slow-recovery"];
@@ -26,6 +29,7 @@ const LIMIT_PAIRS = ["plain", "scope", "key", "permit"] as const;
 const CLOSED_LOOPS = [...WORKLOADS, AGENT].map(({ name }) => name);
 const WORKLOAD_NAMES = [...CLOSED_LOOPS, TIMERS];
 const NODES_WORKLOADS = [...CLOSED_LOOPS, AT_LEADER];
+const NOT_WITH_REAL_WORK = ["scale", "profile", "clients", "deployment", "singles"] as const;
 const SINGLES = ["stet", "oracle", "baseline", "none"];
 
 export const HELP = `Usage: node test/bench/run.ts [options]
@@ -36,6 +40,7 @@ logs to disk. Prints a table and writes everything to .bench/results-<time>.json
 Options:
   --only NAME,…        workloads: ${WORKLOAD_NAMES.join(", ")} (default: all)
                        with --nodes: ${NODES_WORKLOADS.join(", ")}
+                       with --real-work: ${REAL_WORKLOADS.join(", ")}
                        with --scale: ${SCALE_PARTS.join(", ")}
                        with --console: ${CONSOLE_PARTS.join(", ")}
                        with --limits: ${LIMIT_PAIRS.join(", ")}
@@ -46,8 +51,13 @@ Options:
   --seconds N          measured time per round and server (default: 1.5)
                        with --scale: how long the overload lasts (default: 300)
   --warm-up N          with --nodes and --limits: the most seconds for which a server is warmed
-                       (default: 150)
+                       (default: 150); also with --real-work (default: 20)
   --port-base N        first of ten ports on the loopback interface (default: 20600)
+  --real-work          payloads of real sizes and handlers of the SDK: calls, CPU, bytes to disk
+                       and between nodes, and peak memory (default: 4 rounds of 4 seconds). With
+                       --nodes each server is a cluster, --baseline adds that build, and
+                       --encryption gives each Stet a master key
+  --incompressible     with --real-work: random bytes instead of JSON
   --nodes N            one node beside a cluster of N on this machine, load on all of its ingresses
                        (defaults: stet, light, counter, 128 clients, 4 rounds of 3 seconds); with
                        --profile a profile per node of the cluster
@@ -100,6 +110,7 @@ Exit code: 0 when everything was measured, 1 when an answer was wrong or missing
 export interface Options {
   readonly mode:
     | "compare"
+    | "real-work"
     | "profile"
     | "scale"
     | "nodes"
@@ -114,6 +125,9 @@ export interface Options {
     | "backups"
     | "restore";
   readonly workloads: readonly string[];
+  readonly realWorkloads: readonly (typeof REAL_WORKLOADS)[number][];
+  readonly isIncompressible: boolean;
+  readonly isEncrypted: boolean;
   readonly targets: readonly Target[];
   readonly deployments: readonly DeploymentKind[];
   readonly clients: readonly number[];
@@ -155,6 +169,7 @@ const PROFILE_DEFAULTS = { deployment: "light", clients: "32", rounds: "1", seco
 const NODES_DEFAULTS = { deployment: "light", clients: "128", rounds: "4", seconds: "3" };
 const DEFAULTS = {
   compare: COMPARE_DEFAULTS,
+  "real-work": { ...COMPARE_DEFAULTS, rounds: "4", seconds: "4" },
   scale: { ...COMPARE_DEFAULTS, seconds: "300" },
   sql: COMPARE_DEFAULTS,
   journals: COMPARE_DEFAULTS,
@@ -176,11 +191,11 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   if (values.help) return "help";
   const mode = pickMode(values);
   const fallback = DEFAULTS[mode];
-  const isAlone = !["compare", "profile", "sql", "journals"].includes(mode);
+  const isAlone = !["compare", "real-work", "profile", "sql", "journals"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
   const workloadNames = mode === "nodes" ? NODES_WORKLOADS : WORKLOAD_NAMES;
-  const hasOwnParts = ["scale", "sql", "console", "limits"].includes(mode);
+  const hasOwnParts = ["real-work", "scale", "sql", "console", "limits"].includes(mode);
   const scaleParts = mode === "scale" ? list("only", values.only, SCALE_PARTS) : [];
   const isOutage = mode === "scale" && scaleParts.every((part) => OUTAGE_PARTS.includes(part));
   if (values.revision !== undefined && !isOutage) {
@@ -192,12 +207,15 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
   return {
     mode,
     workloads: hasOwnParts ? [] : list("only", only, workloadNames),
+    realWorkloads: mode === "real-work" ? list("only", values.only, REAL_WORKLOADS) : [],
+    isIncompressible: values.incompressible,
+    isEncrypted: values.encryption,
     targets: mode === "profile" ? ["stet"] : list("targets", targets, ["oracle", "stet"]),
     deployments: list("deployment", values.deployment ?? fallback.deployment, ["light", "sdk"]),
     clients: (values.clients ?? fallback.clients).split(",").map((text) => number("clients", text)),
     rounds: number("rounds", values.rounds ?? fallback.rounds),
     seconds: number("seconds", values.seconds ?? fallback.seconds),
-    warmUpSeconds: number("warm-up", values["warm-up"]),
+    warmUpSeconds: number("warm-up", values["warm-up"] ?? (mode === "real-work" ? "20" : "150")),
     portBase: number("port-base", values["port-base"]),
     nodeCount: number("nodes", values.nodes ?? "1"),
     singles: list("singles", values.singles ?? (values.profile ? "none" : undefined), SINGLES),
@@ -226,8 +244,10 @@ function parse(parameters: readonly string[]) {
         clients: { type: "string" },
         rounds: { type: "string" },
         seconds: { type: "string" },
-        "warm-up": { type: "string", default: "150" },
+        "warm-up": { type: "string" },
         "port-base": { type: "string", default: "20600" },
+        "real-work": { type: "boolean", default: false },
+        incompressible: { type: "boolean", default: false },
         nodes: { type: "string" },
         singles: { type: "string" },
         baseline: { type: "string" },
@@ -254,21 +274,13 @@ function parse(parameters: readonly string[]) {
   );
 }
 
-function pickMode(values: {
-  readonly profile: boolean;
-  readonly scale: boolean;
-  readonly sql: boolean;
-  readonly journals: boolean;
-  readonly console: boolean;
-  readonly ways: boolean;
-  readonly limits: boolean;
-  readonly encryption: boolean;
-  readonly tracing: boolean;
-  readonly backups: boolean;
-  readonly restore: boolean;
-  readonly nodes?: string;
-  readonly baseline?: string;
-}): Options["mode"] {
+function pickMode(values: ReturnType<typeof parse>["values"]): Options["mode"] {
+  if (values["real-work"]) {
+    const other = NOT_WITH_REAL_WORK.find((name) => values[name]);
+    if (other !== undefined) throw new UsageError(`--real-work does not take --${other}`);
+    return "real-work";
+  }
+  if (values.incompressible) throw new UsageError("--incompressible needs --real-work");
   if (values.profile && values.scale) throw new UsageError("Choose --profile or --scale");
   if (values.scale && values.nodes !== undefined) throw new UsageError("Choose --scale or --nodes");
   if (values.nodes !== undefined) return "nodes";

@@ -36,11 +36,16 @@ export function runBaseline(options: Options, directory: string): Promise<string
 
 /** Compares with a server that has a master key; returns what failed. */
 export function runEncryption(options: Options, directory: string): Promise<string[]> {
+  const environment = createMasterKey(directory);
+  return runPair(options, directory, { title: "encryption", environment });
+}
+
+/** Writes a new master key into the folder, and returns the settings of a node that uses it. */
+export function createMasterKey(directory: string): Readonly<Record<string, string>> {
   mkdirSync(directory, { recursive: true });
   const keyFile = join(directory, "master.key");
   writeFileSync(keyFile, randomBytes(32).toString("base64"));
-  const environment = { ENCRYPTION__MASTER_KEY_FILE: keyFile };
-  return runPair(options, directory, { title: "encryption", environment });
+  return { ENCRYPTION__MASTER_KEY_FILE: keyFile };
 }
 
 /** Compares with a server that traces one call in a hundred; returns what failed. */

@@ -1,4 +1,5 @@
 /** What a process has used of the machine, read from /proc. */
+import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { cpus } from "node:os";
 import { join } from "node:path";
@@ -93,6 +94,15 @@ export function machineCpuMs(): number {
   const [, user, nice, system, , , irq, softirq, steal] = text.slice(0, 200).split(/\s+/);
   const ticks = [user, nice, system, irq, softirq, steal].reduce((sum, n) => sum + Number(n), 0);
   return (ticks * 1000) / TICKS_PER_SECOND;
+}
+
+/**
+ * Syncs, and returns the bytes that the whole machine has written to its disks. The counter of a
+ * process would overstate small writes: it grows by a whole folio of the page cache for each.
+ */
+export function machineDiskBytes(): number {
+  execFileSync("sync");
+  return Number(/^pgpgout (\d+)/m.exec(readFileSync("/proc/vmstat", "utf8"))?.[1]) * 1024;
 }
 
 /** Resident memory of a process and its query process, in bytes. */

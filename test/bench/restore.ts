@@ -5,29 +5,18 @@ import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { serviceInstanceKeyOf } from "#core/model/index";
-import { openRocksDbEngine, WriteBatch } from "#engine";
-import { uniformPartitionOfKey } from "#partitioning";
-import {
-  concat,
-  instancePartitionKey,
-  instancePrefix,
-  TABLES,
-  tablePrefix,
-  textKey,
-} from "#runtime/partition-store/keys";
 import { NodeProcess } from "../fixtures/node-process.ts";
 import { askBackups, backupStatus } from "./backups.ts";
 import type { Options } from "./options.ts";
 import { cpuMs, peakBytes } from "./process-usage.ts";
 import { align, writeResults } from "./report.ts";
+import { locateObject, type Row, writeRows } from "./stored-state.ts";
 
 const BYTES = 10e9;
 const PARTITIONS = 24;
 /** The state of each object: half of it in small values, and half in one large value. */
 const VALUE_BYTES = [...Array.from({ length: 100 }, () => 2_000), 200_000];
 const OBJECT_BYTES = VALUE_BYTES.reduce((sum, bytes) => sum + bytes);
-const OBJECTS_PER_BATCH = 10;
 const CHECKED_OBJECTS = 20;
 const POLL_MS = 200;
 /** Values are cut from this, so that they cannot be compressed. */
@@ -64,7 +53,8 @@ export async function runRestore(options: Options, directory: string): Promise<s
     const database = join(source, "data", "node-1", "db");
     if (!existsSync(database)) {
       await (await start(source, {})).end();
-      await fill(database, objects);
+      console.error(`Writing the state of ${objects} objects`);
+      await writeRows(database, rowsOf(objects));
     }
     const first = await start(source, { BACKUP__DESTINATION: place, BACKUP__INTERVAL: "0s" });
     await time("backup", () => backUp(first));
@@ -82,28 +72,11 @@ export async function runRestore(options: Options, directory: string): Promise<s
   }
 }
 
-/** Writes state into the store of a node that does not run. */
-async function fill(database: string, objects: number): Promise<void> {
-  console.error(`Writing the state of ${objects} objects`);
-  const engine = await openRocksDbEngine(database);
-  for (let object = 0; object < objects; ) {
-    const batch = new WriteBatch();
-    for (let count = 0; count < OBJECTS_PER_BATCH && object < objects; count++, object++) {
-      const instance = serviceInstanceKeyOf({
-        scope: undefined,
-        service: "Large",
-        key: String(object),
-      });
-      const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), PARTITIONS);
-      const prefix = instancePrefix(tablePrefix(partitionId, TABLES.state), instance);
-      for (const index of VALUE_BYTES.keys()) {
-        batch.put(concat(prefix, textKey(String(index))), valueAt(object, index));
-      }
-    }
-    await engine.write(batch);
+function* rowsOf(objects: number): Iterable<Row> {
+  for (let object = 0; object < objects; object++) {
+    const { rowKeyOf } = locateObject("Large", String(object), PARTITIONS);
+    for (const index of VALUE_BYTES.keys()) yield [rowKeyOf(String(index)), valueAt(object, index)];
   }
-  await engine.flush();
-  await engine.close();
 }
 
 function valueAt(object: number, index: number): Buffer {

@@ -15,6 +15,7 @@ import type { Options } from "./options.ts";
 import { HELP, parseOptions } from "./options.ts";
 import { runBaseline, runEncryption, runTracing } from "./paired.ts";
 import { runProfiles } from "./profile.ts";
+import { runRealWork } from "./real-work/run-real-work.ts";
 import { formatGoals, formatTable, writeResults } from "./report.ts";
 import { runRestore } from "./restore.ts";
 import { runScale } from "./scale.ts";
@@ -36,6 +37,7 @@ async function runComparison(options: Options, directory: string): Promise<reado
 
 /** Each returns what failed. */
 const RUNS = {
+  "real-work": runRealWork,
   nodes: runNodes,
   compare: runComparison,
   profile: runProfiles,

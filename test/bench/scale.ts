@@ -12,6 +12,8 @@ import type { Options } from "./options.ts";
 import { measureOutage } from "./outage.ts";
 import { measureOverload } from "./overload.ts";
 import { directoryBytes } from "./process-usage.ts";
+import { measureLargeStore } from "./real-work/large-store.ts";
+import { measureWaitingMessages } from "./real-work/waiting-messages.ts";
 import { align, megabytes, writeResults } from "./report.ts";
 import { measureSchedules } from "./schedules.ts";
 import type { Target } from "./servers.ts";
@@ -70,6 +72,8 @@ export async function runScale(options: Options, directory: string): Promise<str
         else if (part === "outage") await scale.outage();
         else if (part === "slow-recovery") await scale.slowRecovery();
         else if (part === "overload") await scale.overload();
+        else if (part === "large-store") await scale.onStet(measureLargeStore);
+        else if (part === "waiting-messages") await scale.onStet(measureWaitingMessages);
         else await scale.operations();
       } catch (error) {
         errors.push(`${target}, ${part}: ${error instanceof Error ? error.message : error}`);
@@ -222,6 +226,12 @@ class Scale {
     const report = (what: string, value: string) => this.#report(what, value);
     const errors = await measureOverload(this.#target, this.#options, report);
     this.#errors.push(...errors.map((error) => `${this.#target}, overload: ${error}`));
+  }
+
+  /** Runs a part that depends on how Stet stores or places its partitions. */
+  async onStet(measure: typeof measureLargeStore): Promise<void> {
+    if (this.#target !== "stet") console.error(`Skipping a part that ${this.#target} cannot run`);
+    else await measure(this.#options, (what, value) => this.#report(what, value));
   }
 
   /** Sends that are due tomorrow. */

@@ -12,10 +12,12 @@ import type {
   GeneratorReport,
   Job,
   JobResult,
+  NextRequest,
   Requests,
 } from "./jobs.ts";
 import { COUNTER_KEYS } from "./jobs.ts";
 import { MixedLoad } from "./mixed-load.ts";
+import { nextRealRequestOf } from "./real-requests.ts";
 
 const SAMPLES_MAX = 2_000_000;
 const CHECKED_KEYS = 100;
@@ -25,17 +27,11 @@ const DRAIN_TIMEOUT_MS = 60_000;
 /** What each ledger has counted by key. */
 const ledgers = new Map<string, Int32Array>();
 
-interface NextRequest {
-  readonly bytes: Buffer;
-  /** Undefined if the request may go to any port. */
-  readonly portIndex?: number | undefined;
-  readonly onAnswered?: () => void;
-}
-
 /** A client has one connection, or one to each port if its requests choose their port. */
 type Client = readonly LoadConnection[];
 
 function nextOf(requests: Requests): () => NextRequest {
+  if (requests.kind === "real") return nextRealRequestOf(requests);
   if (requests.kind === "call") {
     const request = { bytes: serialize(requests.path, requests.body) };
     return () => request;
@@ -137,15 +133,19 @@ class Run {
   }
 
   #send(client: Client): void {
-    const { bytes, portIndex = 0, onAnswered } = this.#next();
+    const { bytes, portIndex = 0, onAnswered, findError } = this.#next();
     const connection = client[portIndex] as LoadConnection;
     const startMs = performance.now();
     this.#underWay += 1;
     this.#sent += 1;
     connection.send(bytes, (status, body) => {
       this.#underWay -= 1;
-      if (status >= 300) this.#onError(`HTTP ${status}: ${body.toString("utf8", 0, 300)}`);
-      else onAnswered?.();
+      const error =
+        status >= 300
+          ? `HTTP ${status}: ${body.toString("utf8", 0, 300)}`
+          : findError?.(body.toString());
+      if (error === undefined) onAnswered?.();
+      else this.#onError(error);
       if (this.#isMeasuring && this.#answers < SAMPLES_MAX) {
         this.#latenciesMs[this.#answers] = performance.now() - startMs;
         this.#answers += 1;

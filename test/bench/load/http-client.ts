@@ -6,13 +6,17 @@ import { createConnection } from "node:net";
 const HEAD_END = Buffer.from("\r\n\r\n");
 const CHUNKS_END = Buffer.from("0\r\n\r\n");
 
-/** Serializes a POST request with a JSON body. */
-export function serialize(path: string, body: string): Buffer {
-  const length = Buffer.byteLength(body);
-  return Buffer.from(
-    `POST ${path} HTTP/1.1\r\nhost: bench\r\ncontent-type: application/json\r\n` +
-      `content-length: ${length}\r\n\r\n${body}`,
-  );
+/** Serializes a POST request. */
+export function serialize(
+  path: string,
+  body: string | Uint8Array,
+  contentType = "application/json",
+): Buffer {
+  const head =
+    `POST ${path} HTTP/1.1\r\nhost: bench\r\ncontent-type: ${contentType}\r\n` +
+    `content-length: ${Buffer.byteLength(body)}\r\n\r\n`;
+  if (typeof body === "string") return Buffer.from(head + body);
+  return Buffer.concat([Buffer.from(head), body]);
 }
 
 /** Called with the status, the body, valid during the call only, and the head in lower case. */

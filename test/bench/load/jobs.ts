@@ -3,8 +3,32 @@
 /** Keys of the counter workload. */
 export const COUNTER_KEYS = 10_000;
 
+/** The chat workload has eight chats for each of its clients. */
+export const CHATS = 256;
+
+export const REAL_WORKLOADS = ["order", "chat", "document"] as const;
+
+/** These calls have payloads of real sizes, and the generator checks each answer. */
+export interface RealRequests {
+  readonly kind: "real";
+  readonly workload: (typeof REAL_WORKLOADS)[number];
+  readonly isIncompressible: boolean;
+  /** Names the server, whose chats the generator follows from job to job. */
+  readonly ledger: string;
+}
+
+export interface NextRequest {
+  readonly bytes: Buffer;
+  /** Undefined if the request may go to any port. */
+  readonly portIndex?: number | undefined;
+  /** Takes the body of a successful answer, and returns what is wrong with it. */
+  readonly findError?: (answer: string) => string | undefined;
+  readonly onAnswered?: () => void;
+}
+
 /** Which requests to send. */
 export type Requests =
+  | RealRequests
   /** The same call again and again. */
   | { readonly kind: "call"; readonly path: string; readonly body: string }
   /** Calls without input, each to a random one of these paths. */

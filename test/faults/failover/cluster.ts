@@ -28,6 +28,8 @@ export interface ClusterOptions {
   /** Nodes per machine. Each start takes the next number, in a cycle. The default is one. */
   readonly threads?: readonly number[];
   readonly partitionCount: number;
+  /** Gives each partition a single replica, so that it has no leader while that node is down. */
+  readonly isUnreplicated?: boolean;
   /** Folder of the built server, inside the repository; the one of `make build` if missing. */
   readonly build?: string;
   /** Extra environment of the nodes, such as NODE_OPTIONS. */
@@ -60,6 +62,7 @@ export class TestCluster extends Harness {
   readonly target: Target;
   readonly network: Network;
   readonly partitionCount: number;
+  readonly isUnreplicated: boolean;
   readonly nodes: ClusterNode[] = [];
   readonly #options: ClusterOptions;
   readonly #threads: readonly number[];
@@ -72,6 +75,7 @@ export class TestCluster extends Harness {
     this.target = options.target;
     this.network = options.network;
     this.partitionCount = options.partitionCount;
+    this.isUnreplicated = options.isUnreplicated === true;
     this.#threads = options.threads ?? [1];
     this.#options = options;
     this.onClose(() => {
@@ -273,7 +277,7 @@ export class TestCluster extends Harness {
     const { nodeCount } = this.#options;
     const common = {
       CLUSTER_NAME: "failover",
-      DEFAULT_REPLICATION: String(Math.min(REPLICATION, nodeCount)),
+      DEFAULT_REPLICATION: String(this.isUnreplicated ? 1 : Math.min(REPLICATION, nodeCount)),
       DEFAULT_NUM_PARTITIONS: String(this.partitionCount),
       LOG_FORMAT: "json",
     };

@@ -136,7 +136,8 @@ async function isStetSettled(cluster: TestCluster): Promise<string | undefined> 
   for (const { partitionId, leaderNode, isUnderReplicated, members, commit } of partitions) {
     if (leaderNode === undefined) return `partition ${partitionId} has no leader`;
     if (isUnderReplicated) return `partition ${partitionId} lacks a replica`;
-    if (members.length < replicas) return `partition ${partitionId} is growing`;
+    const isGrowing = !cluster.isUnreplicated && members.length < replicas;
+    if (isGrowing) return `partition ${partitionId} is growing`;
     const isBehind = members.some(({ applied = 0 }) => applied + LAG_MAX < (commit ?? 0));
     if (isBehind) return `partition ${partitionId} is catching up`;
   }
