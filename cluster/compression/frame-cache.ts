@@ -1,4 +1,4 @@
-import { createCipheriv, createSecretKey, randomBytes } from "node:crypto";
+import { createCipheriv, generateKeySync } from "node:crypto";
 
 const NONCE = new Uint8Array(12);
 const FRAMES_MAX = 4_096;
@@ -17,7 +17,7 @@ interface Extent {
  */
 export class FrameCache {
   readonly #ring: Uint8Array;
-  readonly #key = createSecretKey(randomBytes(16));
+  readonly #key = generateKeySync("aes", { length: 128 });
   /** Lists the frames from the oldest to the newest. */
   readonly #extents = new Map<string, Extent>();
   #end = 0;

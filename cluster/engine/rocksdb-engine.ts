@@ -313,7 +313,8 @@ class RocksDbReader extends SessionReader implements ReadOnlyStore {
   }
 }
 
-class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
+/** Exported for a test, which counts the bytes of its native reads. */
+export class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
   #isReleased = false;
 
   /**

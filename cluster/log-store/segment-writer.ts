@@ -79,8 +79,9 @@ export class SegmentWriter {
   /** Segments that are no longer needed and wait to be removed from disk. */
   readonly #removals: RecoveredSegment[] = [];
   #isRemoving = false;
-  /** Runs while the log fills its segments fast enough to reuse those in `#removals`. */
-  #recycling: ScheduledCall | undefined;
+  /** True while the log fills its segments fast enough to reuse those in `#removals`. */
+  #isRecycling = false;
+  #recyclingTimer: ScheduledCall | undefined;
   #isWriting = false;
   #isFull = false;
   #isClosed = false;
@@ -193,7 +194,7 @@ export class SegmentWriter {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#recycling?.cancel();
+    this.#recyclingTimer?.cancel();
     this.#file?.close();
     this.#file = undefined;
     if (this.#runningCount === 0) return;
@@ -276,14 +277,13 @@ export class SegmentWriter {
     this.#segments.push(segment);
     this.#position = segment.end;
     this.#currentBytes = segment.bytes;
-    this.#recycling?.cancel();
-    this.#recycling = this.#options.scheduler.after(RECYCLING.waitMs, () => this.#endRecycling());
-    this.#removeNext();
+    this.#setRecycling(true);
   }
 
-  #endRecycling(): void {
-    this.#recycling?.cancel();
-    this.#recycling = undefined;
+  #setRecycling(isRecycling: boolean): void {
+    this.#isRecycling = isRecycling;
+    this.#recyclingTimer?.cancel();
+    this.#recyclingTimer = undefined;
     this.#removeNext();
   }
 
@@ -319,7 +319,12 @@ export class SegmentWriter {
   #removeNext(): void {
     if (this.#isRemoving || this.#isClosed) return;
     const [segment] = this.#removals;
-    if (segment === undefined || this.#waitsForReuse(segment)) return;
+    if (segment === undefined) return;
+    if (this.#waitsForReuse(segment)) {
+      const { scheduler } = this.#options;
+      this.#recyclingTimer ??= scheduler.after(RECYCLING.waitMs, () => this.#setRecycling(false));
+      return;
+    }
     this.#removals.shift();
     this.#isRemoving = true;
     this.#removeSegment(segment, () => {
@@ -330,7 +335,7 @@ export class SegmentWriter {
 
   #waitsForReuse({ bytes }: RecoveredSegment): boolean {
     const { disk, segmentBytes } = this.#options;
-    if (this.#recycling === undefined || !(this.#hasSpare || this.#isPreparing)) return false;
+    if (!this.#isRecycling || !(this.#hasSpare || this.#isPreparing)) return false;
     const hasSpace = (disk.spareBytes ?? 0) > RECYCLING.segmentsMax * segmentBytes;
     return hasSpace && bytes === segmentBytes && this.#removals.length <= RECYCLING.segmentsMax;
   }
@@ -395,7 +400,7 @@ export class SegmentWriter {
       }
       if (!error) return callback();
       if (!NO_SPACE_CODES.has(error.code)) return this.#options.onFailure(error);
-      this.#endRecycling();
+      this.#setRecycling(false);
       if (this.#isWriting) this.#setFull(true);
       this.#options.scheduler.after(RETRY_MS, () => {
         if (!this.#isClosed) this.#persist(operation, callback);

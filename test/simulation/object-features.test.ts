@@ -62,7 +62,7 @@ async function storedRows(bank: BackedUpBank) {
   const all = { start: new Uint8Array(0), end: new Uint8Array(0) };
   const read = async () => {
     await host?.flush();
-    return (await run?.engine?.scan(all, { limit: 100_000 })) ?? [];
+    return (await run?.store?.scan(all, { limit: 100_000 })) ?? [];
   };
   return bank.world.settle(read());
 }

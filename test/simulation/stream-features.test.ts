@@ -35,7 +35,7 @@ async function secretsOf({ bank }: ScriptedCluster): Promise<string[]> {
   const read = async () => {
     await host?.flush();
     const all = { start: new Uint8Array(0), end: new Uint8Array(0) };
-    for await (const { key, value } of run?.engine?.iterate(all) ?? []) parts.push(key, value);
+    for await (const { key, value } of run?.store?.iterate(all) ?? []) parts.push(key, value);
   };
   await bank.world.settle(read());
   const disk = log.mount(bank.world.process());

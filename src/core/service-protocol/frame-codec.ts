@@ -10,9 +10,7 @@ export const FRAME_HEADER_BYTES = 8;
 
 /** Bodies up to this size share a buffer with their neighbours; larger ones are referenced. */
 const PACKED_BODY_BYTES_MAX = 16 * 1024;
-const FIRST_ALLOCATION_BYTES = 128 * 1024;
-/** The buffer of an incomplete body grows by this factor, so that few bytes are copied twice. */
-const GROWTH = 8;
+const FIRST_ALLOCATION_BYTES = 64 * 1024;
 
 /** A received message. */
 export interface Frame {
@@ -30,13 +28,19 @@ export interface OversizeFrame {
   readonly bodyBytes: number;
 }
 
+/** Decides whether a body gets all its memory with its first bytes, which saves copies. */
+interface SpareMemory {
+  canSpare(bytes: number): boolean;
+}
+
 /**
  * Splits a byte stream into frames, however it was chunked.
  *
- * It allocates memory as bytes arrive, not for the size that a header announces.
+ * Without memory to spare, it allocates as bytes arrive, not for the size that a header announces.
  */
 export class FrameDecoder {
   readonly #bodyBytesMax: number;
+  readonly #memory: SpareMemory | undefined;
   /** The two halves of the header, as far as it has arrived. */
   #typeAndFlags = 0;
   #length = 0;
@@ -47,7 +51,8 @@ export class FrameDecoder {
   #chunk: Uint8Array = EMPTY;
   #position = 0;
 
-  constructor(bodyBytesMax: number) {
+  constructor(bodyBytesMax: number, memory?: SpareMemory) {
+    this.#memory = memory;
     this.#bodyBytesMax = bodyBytesMax;
   }
 
@@ -112,7 +117,9 @@ export class FrameDecoder {
       }
       if (available === 0) return undefined;
       this.#awaitedBytes = length;
-      const firstBytes = Math.max(available, FIRST_ALLOCATION_BYTES);
+      const firstBytes = this.#memory?.canSpare(length)
+        ? length
+        : Math.max(available, FIRST_ALLOCATION_BYTES);
       this.#partialBody = new Uint8Array(Math.min(length, firstBytes));
     }
     const taken = Math.min(missing, available);
@@ -130,7 +137,7 @@ export class FrameDecoder {
   #reserve(needed: number, length: number): void {
     const partial = this.#partialBody as Uint8Array;
     if (needed <= partial.length) return;
-    const grown = new Uint8Array(Math.min(length, Math.max(needed, partial.length * GROWTH)));
+    const grown = new Uint8Array(Math.min(length, Math.max(needed, partial.length * 2)));
     grown.set(partial.subarray(0, this.#partialLength));
     this.#partialBody = grown;
   }

@@ -1,6 +1,8 @@
 /** Fills a node with much of everything that readers can ask for. */
+
 import * as restate from "@restatedev/restate-sdk";
 import type { NodeProcess } from "#fixtures/node-process";
+import { padWithNoise } from "#fixtures/noise";
 import type { Stage } from "./stage.ts";
 
 /** Ids of invocations that cost the most to look at. */
@@ -36,7 +38,7 @@ const orders = restate.object({
     },
     /** Writes a journal, and as many values; then it may wait for ever. */
     write: async (context: Context, { steps = 0, bytes = 1, waits = false }): Promise<void> => {
-      for (let at = 0; at < steps; at++) context.set(`value-${at}`, "x".repeat(bytes));
+      for (let at = 0; at < steps; at++) context.set(`value-${at}`, padWithNoise("", bytes));
       if (waits) await context.awakeable().promise;
     },
   },
@@ -61,7 +63,7 @@ export async function fillWithMuch(stage: Stage, node: NodeProcess): Promise<Muc
   await times(ORDERS / 1_000, (at) => post(`${node.ingress}/Orders/${at}/spread`, 1_000));
   const longJournal = await finish("long", { steps: LONG_STEPS });
   const largeJournal = await finish("large", { steps: LARGE.count, bytes: LARGE.bytes });
-  const json = "x".repeat(SCHEDULES.bytes);
+  const json = padWithNoise("", SCHEDULES.bytes);
   await times(SCHEDULES.count, (at) => {
     const schedule = { name: `s${at}`, call: "Orders/due/put", json, cron: "0 0 1 1 *" };
     return post(`${node.admin}/stet/schedules`, schedule);

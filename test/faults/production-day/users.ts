@@ -1,6 +1,8 @@
 /** Each function is one kind of user. It makes its calls and checks their results. */
+
 import { createHash } from "node:crypto";
 import { formatAwakeableId, type InvocationId } from "#core/model/index";
+import { padWithNoise } from "#fixtures/noise";
 import type { Client } from "./client.ts";
 import { PAYMENT_ATTEMPTS } from "./ledger.ts";
 import { DEPLOYMENTS, type Deployment } from "./workers.ts";
@@ -123,13 +125,13 @@ export async function chat(user: User, sizes: readonly number[]): Promise<void> 
     await user.client.track(name, ["reply"], async () =>
       same(await invoke({ ...user, name }, `Chat/${user.name}/turn`, { bytes }), digest(history)),
     );
-    history = history.padEnd(bytes, name);
+    history = padWithNoise(history, bytes, name);
   }
 }
 
 /** Uploads a document, whose pages fan out into calls of their own, and gets it back. */
 export function upload(user: User, bytes: number, pages: number): Promise<void> {
-  const text = "".padEnd(bytes, user.name);
+  const text = padWithNoise("", bytes, user.name);
   const [converted, size] = [text.toUpperCase(), Math.ceil(bytes / pages)];
   const digests = Array.from({ length: pages }, (_, page) =>
     digest(converted.slice(page * size, (page + 1) * size)),

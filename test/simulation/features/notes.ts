@@ -42,11 +42,17 @@ function announce(attempt: SimAttempt, body: object): Promise<void> {
 /** Ticks are events that all look the same, so only their ids tell them apart. */
 const ticksAt = (position: number): number => position % 3;
 
+const historyOf = (texts: readonly string[]): string => "".padEnd(9_000, texts.at(-1));
+
 const append: Handler = async (attempt, input) => {
   const { list, text } = input as Entry;
   const texts = ((await attempt.get("texts")) ?? []) as string[];
   const entry: Entry = { list, position: texts.length, text };
   await attempt.set("texts", [...texts, text]);
+  // The history is large enough to be compressed, and must always match the list.
+  const history = (await attempt.get("history")) ?? historyOf([]);
+  if (history !== historyOf(texts)) throw new Error(`The history of ${list} has changed`);
+  await attempt.set("history", historyOf([...texts, text]));
   await announce(attempt, entry);
   for (let left = ticksAt(entry.position); left > 0; left--) await announce(attempt, { list });
   return entry;

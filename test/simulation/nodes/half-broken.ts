@@ -1,3 +1,4 @@
+import { padWithNoise } from "#fixtures/noise";
 import { SimWorld } from "../sim-world.ts";
 import type { Handler } from "./sim-attempt.ts";
 import { SimAttempt } from "./sim-attempt.ts";
@@ -108,7 +109,7 @@ export class HalfBrokenTrial {
     const { world, cluster } = this;
     const key = `k${index}`;
     const server = cluster.servers[index % cluster.servers.length] as SimServer;
-    const [path, json] = [`/Account/${key}/add`, "x".repeat(payloadBytes)];
+    const [path, json] = [`/Account/${key}/add`, padWithNoise("", payloadBytes)];
     while (this.#isCalling) {
       await new Promise<void>((resolve) =>
         world.after(world.random.nextBelow(2 * pauseMs), resolve),

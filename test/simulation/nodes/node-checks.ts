@@ -108,7 +108,7 @@ export async function compareReplicas(
   const digests = await Promise.all(
     holders.map(async ({ host, run }) => {
       await host?.flush();
-      const engine = run?.engine;
+      const engine = run?.store;
       if (engine === undefined) return undefined;
       // This read may be the first to meet a damaged store, which its node then repairs.
       return partitionDigest(engine, partitionId, async () => undefined).catch((error: unknown) => {

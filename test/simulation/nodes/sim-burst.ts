@@ -2,7 +2,9 @@
  * A burst of calls with sizes on both sides of the node's thresholds. Silence follows it, since
  * steady load would hide a lost wake-up.
  */
+
 import type { InvocationId } from "#core/model/index";
+import { padWithNoise } from "#fixtures/noise";
 import type { SimRandom } from "../sim-random.ts";
 import { type CallerEnvironment, SimCaller, textOf } from "./sim-caller.ts";
 import type { SimClusterOptions } from "./sim-cluster.ts";
@@ -56,7 +58,7 @@ export class SimBurst {
   async send(): Promise<void> {
     const calls = Array.from({ length: this.#random.between(3, 10) }, async (_, index) => {
       const input: SaveInput = {
-        text: "x".repeat(this.#drawSize()),
+        text: padWithNoise("", this.#drawSize()),
         stateBytes: this.#drawSize(),
         stepBytes: this.#drawSize(),
         passedBytes: this.#random.oneIn(3) ? this.#drawSize() : undefined,

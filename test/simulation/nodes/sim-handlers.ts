@@ -1,4 +1,5 @@
 import type { InvocationTarget } from "#core/model/index";
+import { padWithNoise } from "#fixtures/noise";
 import type { Awaited, Handler, SimAttempt } from "./sim-attempt.ts";
 
 /** A step of the program that an orchestrator runs. */
@@ -67,10 +68,10 @@ async function append(attempt: SimAttempt, input: unknown): Promise<AppendOutput
 /** Returns the sizes of the values that have come back to the handler. */
 async function save(attempt: SimAttempt, input: unknown): Promise<readonly number[]> {
   const { text, stateBytes, stepBytes, passedBytes } = input as SaveInput;
-  await attempt.set("text", "s".repeat(stateBytes));
+  await attempt.set("text", padWithNoise("", stateBytes));
   const made = (await attempt.run("make", () => "m".repeat(stepBytes))) as string;
   if (passedBytes === undefined) return [text.length, made.length, 0];
-  const say = { kind: "say", text: "p".repeat(passedBytes) } as const;
+  const say = { kind: "say", text: padWithNoise("", passedBytes) } as const;
   const [said] = (await runStep(attempt, { kind: "child", program: [say] }, "")) as [string];
   return [text.length, made.length, said.length];
 }

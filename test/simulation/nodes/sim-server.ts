@@ -1,5 +1,6 @@
 import type { Logger } from "#base/logger";
 import type { Cluster, ClusterOptions } from "#cluster";
+import { type KeyValueEngine, withCompression } from "#engine";
 import { type RunningNode, startNode } from "#node/node";
 import type { NodeOptions } from "#node/options";
 import type { NodeWorld } from "#node/world";
@@ -76,6 +77,8 @@ export interface ServerRun {
   readonly ports: SimPorts;
   readonly conditions: ConditionRegistry;
   engine: SimEngine | undefined;
+  /** The engine as the node sees it, with its values uncompressed. */
+  store?: KeyValueEngine;
   /** Undefined until it is ready. */
   node: RunningNode | undefined;
   isStopping: boolean;
@@ -357,7 +360,8 @@ export class SimServer {
         run.engine = await SimEngine.open(this.#storeAt(path), process, world.random.fork());
         run.engine.onDamage = options?.onDamage;
         run.engine.onFailure = options?.onFailure;
-        return run.engine;
+        run.store = await withCompression(run.engine, options?.mayCompress ?? (() => false));
+        return run.store;
       },
       storeFolders: {
         hasFolder: (path) => path.endsWith("/db") || this.otherStores.has(path),

@@ -212,9 +212,9 @@ export class ObjectSimulation {
       deepStrictEqual(listed && new Set(listed), new Set(stored));
     }
     for (const { host, run } of cluster.servers) {
-      if (host === undefined || run?.engine === undefined) continue;
+      if (host === undefined || run?.store === undefined) continue;
       await world.settle(host.flush());
-      const snapshot = run.engine.snapshot();
+      const snapshot = run.store.snapshot();
       for (const id of host.partitionIds) await world.settle(assertCatalogue(snapshot, id));
       await world.settle(snapshot.release());
     }

@@ -107,7 +107,7 @@ export class AttemptStream
     this.#invocationId = parts.invocationId;
     this.options = parts;
     this.#environment = environment;
-    this.#decoder = new FrameDecoder(environment.limits.messageBytesMax);
+    this.#decoder = new FrameDecoder(environment.limits.messageBytesMax, environment.memory);
     this.#memory = new ResponseMemory(environment, this);
     this.#timer = new StreamTimer(this, environment);
   }

@@ -6,6 +6,8 @@ export interface MemoryWaiter {
   onMemory(): void;
 }
 
+const SPARE_SHARE = 1 / 32;
+
 /**
  * Counts the bytes that all streams of an invoker hold, against a shared limit.
  *
@@ -37,6 +39,11 @@ export class MemoryBudget implements WatchedQueue {
   get hasLostWakeUp(): boolean {
     const [bytes] = this.#waiting.values();
     return bytes !== undefined && this.#fits(bytes);
+  }
+
+  /** True if bytes that have not arrived yet may take memory, since little of it is in use. */
+  canSpare(bytes: number): boolean {
+    return this.#heldBytes + bytes <= this.#bytesMax * SPARE_SHARE;
   }
 
   /** Records that a holder has `bytes` more (or less, if negative) than before. */

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
+import { padWithNoise } from "#fixtures/noise";
 import { ownResidentBytes } from "../../../bench/process-usage.ts";
 import type { Scenario } from "../scenario.ts";
 
@@ -32,7 +33,9 @@ export const scenario: Scenario = {
         },
         spray: async (context: restate.ObjectContext, to: { key: string; from: number }) => {
           for (let i = 0; i < MESSAGES_PER_CALL; i++) {
-            context.objectSendClient(box, to.key).take(`${to.from + i}`.padEnd(MESSAGE_BYTES, "x"));
+            context
+              .objectSendClient(box, to.key)
+              .take(padWithNoise(`${to.from + i} `, MESSAGE_BYTES));
           }
         },
       },

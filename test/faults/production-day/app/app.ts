@@ -97,7 +97,8 @@ const chat = restate.object({
     /** Saves a history of `bytes`, runs a step, and returns the digest of the history before. */
     turn: async (context: restate.ObjectContext, { call, bytes }: Input<{ bytes: number }>) => {
       const before = (await context.get<string>("history")) ?? "";
-      context.set("history", before.padEnd(bytes, call));
+      const noise = createHash("shake128", { outputLength: bytes }).update(call).digest("base64");
+      context.set("history", before.padEnd(bytes, noise));
       await step(context, call, "reply");
       return digest(before);
     },

@@ -1,9 +1,9 @@
 // One contract, run over both engines: what holds for the twin must hold for the real store.
+
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import {
   type KeyRange,
@@ -13,6 +13,7 @@ import {
   openRocksDbEngine,
   WriteBatch,
 } from "#engine";
+import { RocksDbSnapshot } from "../../../../cluster/engine/rocksdb-engine.ts";
 
 /** As earlier builds open a store. */
 const RocksDb = createRequire(import.meta.url)("rocksdb-native") as new (
@@ -218,7 +219,10 @@ test("a walk through large rows holds few of them at a time, and misses none", a
   }
   await engine.flush();
   const snapshot = engine.snapshot();
-  const collect = vi.spyOn(snapshot as unknown as { collect(): unknown }, "collect");
+  const collect = vi.spyOn(
+    RocksDbSnapshot.prototype as unknown as { collect(): unknown },
+    "collect",
+  );
   const seen: string[] = [];
 
   for await (const { key } of snapshot.iterate(range("k", "l"))) seen.push(`${text(key)}`);

@@ -2,8 +2,10 @@ import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { systemScheduler } from "#async/timers";
+import { createLogDisk } from "../../../../cluster/log-store/log-disk.ts";
+import { SPARE_SEGMENT_NAME } from "../../../../cluster/log-store/segment-name.ts";
 
 import { FaultyDisk } from "./faulty-disk.ts";
 import { entryOf, LogHarness, ONE_VOTER } from "./log-harness.ts";
@@ -284,6 +286,32 @@ describe("compaction", () => {
     log = await reopened(log, { segmentBytes });
     expect(log.store.group(1).lastIndex()).toBe(1000);
     expect(log.texts(1).at(-1)).toContain("b99-9");
+    await log.store.close();
+  });
+
+  test("a busy log reuses all freed segments, and a quiet one removes them", async () => {
+    const timers = new Set<() => void>();
+    const after = (_: number, run: () => void) => {
+      timers.add(run);
+      return { cancel: () => void timers.delete(run) };
+    };
+    const disk = createLogDisk(directory);
+    const preallocate = vi.spyOn(disk, "preallocate");
+    const scheduler = { ...systemScheduler, after };
+    const log = await LogHarness.open(directory, { segmentBytes: 64 * 1024, disk, scheduler });
+    const names = () => readdirSync(directory);
+    log.ensureGroup(1);
+    for (let i = 1; i <= 121; i++) {
+      await log.append(1, numbered(`b${i}-`, 1, 15_000));
+      if (i % 12 === 0) log.store.compact(log.store.group(1), i);
+      if (i > 8)
+        await expect.poll(names, { interval: 1, timeout: 10_000 }).toContain(SPARE_SEGMENT_NAME);
+    }
+
+    // The log has filled thirty segments.
+    expect(preallocate.mock.calls.length).toBeLessThan(10);
+    for (const run of timers) run();
+    await expect.poll(names, { timeout: 10_000 }).toHaveLength(log.store.segmentCount + 1);
     await log.store.close();
   });
 

@@ -1,5 +1,7 @@
 // What a follower of a busy leader may leave for the next tick, and what it may not.
+
 import { describe, expect, test } from "vitest";
+import { compress } from "#compression";
 import { APPLY_THREAD, createMessage, type Entry, type Message } from "#raft";
 import { Applier } from "../../../../cluster/multiraft/applier.ts";
 
@@ -68,6 +70,19 @@ function backlog(...indexes: number[]): Message {
 }
 
 describe("Applier", () => {
+  test("slices compressed entries by their original size", () => {
+    const { applier, batches } = new Fixture();
+    const message = backlog(1, 2, 3, 4, 5);
+    message.entries = message.entries.map((entry) => {
+      return { ...entry, data: compress(entry.data) as Uint8Array };
+    });
+
+    applier.push(message);
+    applier.run();
+
+    expect(batches).toEqual([2]);
+  });
+
   test.each([
     ["one portion", [[1, 2, 3, 4, 5]], [[2], [2, 4], [2, 4, 5]]],
     [

@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { compress } from "#compression";
 import { silentMetrics } from "#fixtures/silent-metrics";
 import type { Entry } from "#raft";
 import { CapacityWaiters } from "../../../../cluster/multiraft/capacity-waiters.ts";
@@ -93,6 +94,18 @@ describe("a queue of proposals", () => {
 
     expect(queue.push(record)).toBe("storage-full");
     expect(host.counts).toEqual({ overloaded: 1, storageFull: 1 });
+  });
+
+  test("counts a compressed proposal with its original size, also when it is split", () => {
+    const data = compress(new Uint8Array(3 * LARGE)) as Uint8Array;
+
+    expect([queue.push(data), queue.push(data)]).toEqual(["accepted", "overloaded"]);
+    expect(host.pendingLargeBytes).toBe(3 * LARGE);
+    queue.applied([
+      { index: 1, term: 1, type: "part", data: data.subarray(0, 10) },
+      { index: 2, term: 1, type: "last-part", data: data.subarray(10) },
+    ]);
+    expect(host.pendingBytes).toBe(0);
   });
 
   test("measures from the first proposal of a batch to its commit", () => {

@@ -42,7 +42,7 @@ test("many small records wait for a store that does not write", async () => {
 test("large records make the stores be written, and those that follow wait for it", async () => {
   const { schedule, writes } = slowStore();
 
-  expect(schedule.noteApplied(1, 1, 15 * MEBIBYTE)).toBeUndefined();
+  expect(schedule.noteApplied(1, 1, 3 * MEBIBYTE)).toBeUndefined();
   expect(writes).toHaveLength(0);
   expect(schedule.noteApplied(2, 1, MEBIBYTE)).toBeUndefined();
   expect(writes).toHaveLength(1);

@@ -1,7 +1,7 @@
 // Images of partitions: what one replica sends is what the other one has, or nothing at all.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { MemoryEngine, WriteBatch } from "#engine";
+import { type KeyValueEngine, MemoryEngine, WriteBatch, withCompression } from "#engine";
 import { CRAMPED, PARTITION_ID, TestPartition } from "#fixtures/partition";
 import { bytes, invoke, local } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
@@ -29,7 +29,7 @@ async function filled(): Promise<TestPartition> {
   return partition;
 }
 
-async function imageOf(engine: MemoryEngine): Promise<{ index: number; blocks: Uint8Array[] }> {
+async function imageOf(engine: KeyValueEngine): Promise<{ index: number; blocks: Uint8Array[] }> {
   const image = await PartitionImage.take(engine, PARTITION_ID);
   const blocks: Uint8Array[] = [];
   for await (const block of image.chunks()) blocks.push(block);
@@ -91,6 +91,18 @@ describe("an image of a partition", () => {
       },
     );
     await fc.assert(property, { numRuns: RUNS });
+  });
+
+  test("has its large rows compressed once the store may compress", async () => {
+    const { engine: source } = await filled();
+    const before = await imageOf(await withCompression(source, () => false));
+    const { index, blocks } = await imageOf(await withCompression(source, () => true));
+    const engine = new MemoryEngine();
+
+    await restorePartition(engine, PARTITION_ID, { blocks: readImageBlocks(blocks), index });
+
+    expect(Buffer.concat(blocks).length).toBeLessThan(Buffer.concat(before.blocks).length / 2);
+    expect(await digestOf(engine)).toBe(await digestOf(source));
   });
 
   test("is durable when it is restored, as the log will start behind it", async () => {

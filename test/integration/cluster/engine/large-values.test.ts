@@ -1,0 +1,114 @@
+// Method: a real RocksDB stores large values, and the tests measure its files.
+import { randomBytes } from "node:crypto";
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { compress } from "#compression";
+import { type KeyValueEngine, openRocksDbEngine, openRocksDbReader, WriteBatch } from "#engine";
+import { jsonBytes } from "#fixtures/real-work/records";
+
+const ALL = { start: new Uint8Array(0), end: new Uint8Array(0) };
+const TEXT = jsonBytes(1, 200_000);
+const MB = 1_000_000;
+
+let folder: string;
+let engine: KeyValueEngine;
+let mayCompress: boolean;
+
+beforeEach(async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  folder = mkdtempSync(join(tmpdir(), "stet-large-"));
+  mayCompress = true;
+  engine = await openRocksDbEngine(folder, { mayCompress: () => mayCompress });
+});
+
+afterEach(async () => {
+  await engine.close();
+  vi.useRealTimers();
+  rmSync(folder, { recursive: true });
+});
+
+const keyOf = (number: number) => Uint8Array.of(1, number);
+const blobFiles = () => readdirSync(folder).filter((name) => name.endsWith(".blob"));
+
+function blobBytes(): number {
+  const sizeOf = (name: string) => statSync(join(folder, name), { throwIfNoEntry: false })?.size;
+  return blobFiles().reduce((sum, name) => sum + (sizeOf(name) ?? 0), 0);
+}
+
+async function store(values: readonly Uint8Array[], firstKey = 0): Promise<void> {
+  const batch = new WriteBatch();
+  for (const [i, value] of values.entries()) batch.put(keyOf(firstKey + i), value);
+  await engine.write(batch);
+  await engine.flush();
+}
+
+test("every kind of read returns the original of a compressed value", async () => {
+  await store([TEXT]);
+  expect(blobBytes()).toBeLessThan(TEXT.length / 2);
+  await engine.close();
+  engine = await openRocksDbEngine(folder);
+  const [snapshot, other] = [engine.snapshot(), await openRocksDbReader(folder)];
+
+  const values: (Uint8Array | undefined)[] = [];
+  for (const reader of [engine, snapshot, other]) {
+    const rows = [...(await reader.scan(ALL)), ...(await Array.fromAsync(reader.iterate(ALL)))];
+    values.push(await reader.get(keyOf(0)), ...(await reader.getMany([keyOf(0)])));
+    values.push(...rows.map(({ value }) => value));
+  }
+  await Promise.all([snapshot.release(), other.close()]);
+
+  expect(values.map((value) => value && TEXT.equals(value))).toEqual(Array(12).fill(true));
+});
+
+test("values from before the upgrade stay as they are, even if they look compressed", async () => {
+  const values = [TEXT, ...[0, 16].map((n) => compress(TEXT, new Uint8Array(n)) as Uint8Array)];
+  mayCompress = false;
+  await store(values);
+  expect(blobBytes()).toBeGreaterThan(Buffer.concat(values).length);
+  mayCompress = true;
+  await store(values, values.length);
+
+  const read = (await engine.scan(ALL)).map(({ value }) => value);
+
+  expect(Buffer.concat(read).equals(Buffer.concat([...values, ...values]))).toBe(true);
+});
+
+test("the bound of a page counts uncompressed bytes", async () => {
+  await store(Array(50).fill(new Uint8Array(MB)));
+
+  expect((await engine.scan(ALL, { bytesMax: 3 * MB })).length).toBe(3);
+});
+
+test("compaction does not copy live values", async () => {
+  for (let i = 0; i < 8; i++) await store([randomBytes(MB)], i);
+  const before = blobFiles();
+  await store([Uint8Array.of(1)], 9);
+  const batch = new WriteBatch();
+  batch.delete(Uint8Array.of(1));
+  batch.delete(Uint8Array.of(2));
+  await engine.write(batch);
+
+  await engine.compact?.();
+
+  expect(blobFiles()).toEqual(before);
+});
+
+test.each([0, 2])("a quiet store returns the space of 30 values, but for %i", async (kept) => {
+  const value = randomBytes(MB);
+  await store(Array(30).fill(value));
+  const batch = new WriteBatch();
+  for (let i = kept; i < 30; i++) batch.delete(keyOf(i));
+  await engine.write(batch);
+
+  for (let checks = 0; checks < 1_000 && blobBytes() > (kept + 1) * MB; checks++) {
+    vi.advanceTimersToNextTimer();
+    await sleep(10);
+  }
+
+  expect(Math.round(blobBytes() / MB)).toBe(kept);
+  const rows = await engine.scan(ALL);
+  expect(rows.map((row) => value.equals(row.value))).toEqual(Array(kept).fill(true));
+});

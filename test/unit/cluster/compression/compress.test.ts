@@ -1,0 +1,138 @@
+// Compression returns every byte, and replicas reuse the leader's frames without depending on them.
+import { randomBytes } from "node:crypto";
+import { PassThrough } from "node:stream";
+import { constants, type ZstdCompress, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import fc from "fast-check";
+import protobuf from "protobufjs";
+import { expect, test } from "vitest";
+import { WireFormatError } from "#base/byte-reader";
+import { isCompressed, uncompressedLength } from "#base/compressed-header";
+import { compress, decompress, forgetFrames } from "#compression";
+import { decodeRecord, encodeRecord } from "#core/records/command-codec";
+import { invoke, local } from "#fixtures/partition-commands";
+import { jsonBytes } from "#fixtures/real-work/records";
+import { FrameCache } from "../../../../cluster/compression/frame-cache.ts";
+import { createTransform } from "../../../../cluster/compression/zstd.ts";
+
+const MEBIBYTE = 1024 * 1024;
+const TEXT = jsonBytes(1, 2.2 * MEBIBYTE);
+const NOTHING = new Uint8Array(0);
+
+const fieldOf = (bytes: Uint8Array) => new protobuf.Writer().uint32(0x12).bytes(bytes).finish();
+const compressed = (plain: Uint8Array) => Buffer.from(compress(plain) ?? expect.unreachable());
+
+/** Writes the stored form as the README describes it. */
+function storedForm(frame: Uint8Array, length: number): Buffer {
+  const body = new protobuf.Writer().bytes(NOTHING).uint32(length).bytes(frame).bytes(NOTHING);
+  const stored = Buffer.concat([Buffer.from("005a73f700000000", "hex"), body.finish()]);
+  stored.writeUInt32BE(length - stored.length, 4);
+  return stored;
+}
+
+test.each([8_192, 100_000, MEBIBYTE, MEBIBYTE + 1, TEXT.length])("%i bytes shrink", (length) => {
+  const plain = TEXT.subarray(0, length);
+  const stored = compressed(plain);
+
+  expect(stored.length).toBeLessThan(0.6 * length);
+  expect(uncompressedLength(stored)).toBe(length);
+  expect(plain.equals(decompress(stored))).toBe(true);
+});
+
+test("small, random and huge values stay as they are", () => {
+  const values = [TEXT.subarray(0, 8_191), randomBytes(100_000), Buffer.alloc(16 * MEBIBYTE + 1)];
+
+  expect(values.map((value) => compress(value)?.length)).toEqual([undefined, undefined, undefined]);
+});
+
+test("any mix of fields, text and noise comes back", () => {
+  const noise = zstdCompressSync(TEXT);
+  const part = fc
+    .tuple(fc.constantFrom(TEXT, noise, Buffer.alloc(40_000)), fc.nat(30_000), fc.nat(15))
+    .map(([source, length, depth]) =>
+      Array.from({ length: depth }).reduce<Uint8Array>(fieldOf, source.subarray(depth, length)),
+    );
+  const property = fc.property(fc.array(fc.oneof(part, part, fc.uint8Array())), (parts) => {
+    const plain = Buffer.concat(parts);
+    const stored = compress(plain);
+    fc.pre(stored !== undefined);
+    return plain.equals(decompress(stored));
+  });
+
+  fc.assert(property, { seed: 7 });
+});
+
+test("a row reuses the frame that another version of zstd has put into the log", () => {
+  const payload = jsonBytes(2, 50_000);
+  const frame = zstdCompressSync(payload, { params: { [constants.ZSTD_c_compressionLevel]: 9 } });
+  const row = fieldOf(Buffer.concat([fieldOf(Buffer.from("key")), fieldOf(payload)]));
+
+  expect(payload.equals(decompress(storedForm(frame, payload.length)))).toBe(true);
+  expect(compressed(row).includes(frame)).toBe(true);
+  forgetFrames();
+  expect(compressed(row).includes(frame)).toBe(false);
+});
+
+test("values that differ in one bit get their own frames", () => {
+  const plain = jsonBytes(3, 20_000);
+  for (const at of [0, 9_999, plain.length - 1]) {
+    plain.writeUint8(plain.readUint8(at) ^ 1, at);
+    expect(plain.equals(decompress(compressed(plain)))).toBe(true);
+  }
+});
+
+test("a malformed value is refused, and does not affect the next one", () => {
+  const plain = jsonBytes(4, 300_000);
+  const frame = zstdCompressSync(plain);
+  const whole = storedForm(frame, plain.length);
+  for (const malformed of [
+    storedForm(frame.subarray(0, -5), plain.length),
+    storedForm(frame.subarray(1), plain.length),
+    storedForm(frame, plain.length - 1),
+    storedForm(frame, plain.length + 1),
+    storedForm(frame, 2 ** 31),
+    whole.subarray(0, -9),
+  ]) {
+    expect(() => decompress(malformed)).toThrow(WireFormatError);
+    expect(plain.equals(decompress(whole))).toBe(true);
+  }
+});
+
+test("a Node whose streams have no native handle uses the one-shot functions", () => {
+  const open = () => new PassThrough() as unknown as ZstdCompress;
+  const target = Buffer.alloc(TEXT.length);
+
+  const transform = createTransform(open, (frame) => zstdDecompressSync(frame));
+
+  expect(transform(zstdCompressSync(TEXT), target)).toBe(TEXT.length);
+  expect(target.equals(TEXT)).toBe(true);
+});
+
+test("the cache never returns a frame that it has overwritten", () => {
+  const property = fc.property(fc.array(fc.nat(40), { minLength: 30 }), (lengths) => {
+    const cache = new FrameCache(100);
+    return lengths.every((length, newest) => {
+      cache.add(String(newest), new Uint8Array(length).fill(newest));
+      const isIntact = (_: number, i: number) =>
+        cache.get(String(i))?.every((byte) => byte === i) ?? i !== newest;
+      return lengths.every(isIntact);
+    });
+  });
+
+  fc.assert(property, { seed: 7 });
+});
+
+test.each([
+  [6, false],
+  [7, true],
+])("a record of format %i is compressed: %s", (format, expected) => {
+  const encode = (payload: Uint8Array) =>
+    encodeRecord({ timeMs: 1, command: invoke(local("a"), { payload }) }, payload.length, format);
+  const payload = jsonBytes(5, 100_000);
+
+  const data = encode(payload);
+  encode(jsonBytes(6, 100_000));
+
+  expect(isCompressed(data)).toBe(expected);
+  const { command } = decodeRecord(data);
+  expect(command.kind === "invoke" && payload.equals(command.request.payload)).toBe(true);
+});
