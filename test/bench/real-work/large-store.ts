@@ -66,8 +66,9 @@ function createHistories(count: number): readonly Uint8Array[] {
  * chats. They are sorted, which spares the fill most compactions.
  */
 function rowsOf(histories: readonly Uint8Array[], partitionCount: number): readonly Row[] {
-  const rows = histories.map((history, chat): Row => {
-    return [locateObject(SERVICE, `idle-${chat}`, partitionCount).rowKeyOf("history"), history];
+  const rows = histories.flatMap((history, chat): Row[] => {
+    const { instanceRow, rowKeyOf } = locateObject(SERVICE, `idle-${chat}`, partitionCount);
+    return [instanceRow, [rowKeyOf("history"), history]];
   });
   return rows.sort(([a], [b]) => Buffer.compare(a, b));
 }

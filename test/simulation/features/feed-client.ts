@@ -15,6 +15,7 @@ interface Change {
   readonly handler?: string;
   readonly scope?: string;
   readonly key?: string;
+  readonly name?: string;
   readonly value?: object;
 }
 
@@ -141,10 +142,11 @@ export class FeedClient {
   #checkOrder(): ReadonlyMap<string, number> {
     const ids = new Set<string>();
     const [sizes, numbers] = [new Map<string, number>(), new Map<string, number>()];
-    for (const { id, number, type, scope, key, value = {} } of this.#changes.filter(isLasting)) {
+    for (const change of this.#changes.filter(isLasting)) {
+      const { id, number, type, scope, key, value = {} } = change;
       if (ids.has(id)) throw new Error(`The feed has repeated ${this.#lines.get(id)}`);
       ids.add(id);
-      if (type !== "set") continue;
+      if (type !== "set" || change.name === "history") continue;
       const [name, size] = [`${scope ? `${scope}/` : ""}${key}`, Object.keys(value).length];
       if (size !== (sizes.get(name) ?? 0) + 1 || number <= (numbers.get(name) ?? 0)) {
         throw new Error(

@@ -124,6 +124,8 @@ export class SimEngine implements KeyValueEngine {
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
+    // Reading the mark of compressed values is a part of opening the store, which takes no time.
+    if (key.length === 0) return this.#live.get(key);
     return this.#read(() => this.#live.get(key), [key]);
   }
 
