@@ -151,7 +151,7 @@ export class GrpcNodeTransport implements NodeTransport {
     const first: Buffer | null = socket.read();
     if (first !== null && beginsSingleStream(first)) {
       this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));
-      acceptRaftStream(socket, first, this.#inbound);
+      acceptRaftStream(socket, first, this.#inbound, this.#environment.clock);
       return;
     }
     if (first !== null) socket.unshift(first);

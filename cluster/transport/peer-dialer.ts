@@ -153,7 +153,8 @@ export class PeerDialer {
     this.#state = "dialing";
     this.#attempt++;
     this.#deadline.start((reason) => this.#end(unreachableError(this.#address, reason)));
-    this.#open("raft", (options, events) => new DialedRaftStream(options, events));
+    const { clock } = this.#environment;
+    this.#open("raft", (options, events) => new DialedRaftStream(options, events, clock));
   }
 
   #open(purpose: LinkPurpose, dial: Dial): void {

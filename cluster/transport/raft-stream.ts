@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { type LookupFunction, Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { Clock } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { decodeError, encodeError } from "./calls-codec.ts";
 import {
@@ -33,12 +34,12 @@ export class DialedRaftStream implements NodeStream {
   #stream: SingleStream | undefined;
   #isEnded = false;
 
-  constructor(options: DialOptions, events: DialedStreamEvents) {
+  constructor(options: DialOptions, events: DialedStreamEvents, clock: Clock) {
     this.#address = options.address;
     this.#events = events;
     const fail = (error: NodeJS.ErrnoException) => this.#end(error.message || `${error.code}`);
     this.#socket.on("error", fail);
-    this.#open(options).catch(fail);
+    this.#open(options, clock).catch(fail);
   }
 
   get bytesRead(): number {
@@ -56,7 +57,10 @@ export class DialedRaftStream implements NodeStream {
     resetSocket(this.#socket);
   }
 
-  async #open({ address, hello, security, hosts, addressMs }: DialOptions): Promise<void> {
+  async #open(
+    { address, hello, security, hosts, addressMs }: DialOptions,
+    clock: Clock,
+  ): Promise<void> {
     const authority = toHostPort(address);
     const { host, port } = splitAddress(address);
     const found = await hosts.resolve(host);
@@ -69,7 +73,7 @@ export class DialedRaftStream implements NodeStream {
     await once(this.#socket, "connect");
     const socket = await secureSocket(this.#socket, security?.protect(address), this.#events);
     if (this.#isEnded) return;
-    this.#stream = new SingleStream(socket, {
+    this.#stream = new SingleStream(socket, clock, {
       onHeaders: (fields) => this.#takeHeaders(fields),
       onMessage: (bytes) => this.#events.onMessage(bytes),
       onEnd: (reason) => this.#end(reason),
@@ -102,7 +106,12 @@ export class DialedRaftStream implements NodeStream {
 }
 
 /** Serves a connection for whose `first` bytes `beginsSingleStream` holds. */
-export function acceptRaftStream(socket: Duplex, first: Buffer, inbound: InboundHandler): void {
+export function acceptRaftStream(
+  socket: Duplex,
+  first: Buffer,
+  inbound: InboundHandler,
+  clock: Clock,
+): void {
   let accepted: IncomingStreamEvents | undefined;
   let isGreeted = false;
   const destroy = (): void => {
@@ -132,6 +141,7 @@ export function acceptRaftStream(socket: Duplex, first: Buffer, inbound: Inbound
   };
   const stream = new SingleStream(
     socket,
+    clock,
     {
       onHeaders(fields) {
         if (isGreeted || fields.get(":path") !== PATHS.raft) throw new Error("another request");

@@ -1,5 +1,6 @@
 import type { Duplex } from "node:stream";
 import { readSocketDirectly } from "#async/direct-socket";
+import type { Clock } from "#base/clock";
 import { allocatePooledBytes } from "#base/pooled-bytes";
 import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
 import { type Frame, FrameParser } from "#http2/frame-parser";
@@ -20,6 +21,7 @@ import {
 import { SocketWriter } from "#http2/socket-writer";
 import type { FrameSink } from "./frame-queue.ts";
 import { WINDOW_BYTES } from "./grpc.ts";
+import { SendWindow, WIDE_WINDOW_BYTES } from "./send-window.ts";
 
 export interface SingleStreamEvents {
   /** Gets the headers, and later the trailers. Messages are read only after it returns true. */
@@ -36,14 +38,22 @@ const PREFIX_BYTES = 5;
 const REFILL_BYTES = WINDOW_BYTES / 4;
 /** An experimental setting, which other servers ignore. It says that one stream will follow. */
 const ONE_STREAM = [0xf5e7, 1] as const;
-const SETTINGS = encodeSettings([ONE_STREAM, [SETTING.INITIAL_WINDOW_SIZE, WINDOW_BYTES]]);
+/** Every version recognizes a `SingleStream` by these first settings, so they never change. */
+const SIGNATURE = encodeSettings([ONE_STREAM, [SETTING.INITIAL_WINDOW_SIZE, WINDOW_BYTES]]);
+/**
+ * This setting says that its sender keeps to a `SendWindow`, so it gets `WIDE_WINDOW_BYTES` of
+ * credit. Earlier versions would clog a slow link with that much.
+ */
+const HAS_SEND_WINDOW = 0xf5e8;
+const SETTINGS = Buffer.concat([SIGNATURE, encodeSettings([[HAS_SEND_WINDOW, 1]])]);
+const PROBE = new Uint8Array(8);
 const PREFACE = Buffer.from(CONNECTION_PREFACE, "latin1");
 const NOTHING = new Uint8Array(0);
 
 /** Returns whether the first bytes of a connection are those of a `SingleStream`. */
 export function beginsSingleStream(first: Buffer): boolean {
   const start = PREFACE.length + FRAME_HEADER_BYTES;
-  return first.subarray(start, start + SETTINGS.length).equals(SETTINGS);
+  return first.subarray(start, start + SIGNATURE.length).equals(SIGNATURE);
 }
 
 /**
@@ -52,6 +62,7 @@ export function beginsSingleStream(first: Buffer): boolean {
  */
 export class SingleStream implements FrameSink {
   readonly #events: SingleStreamEvents;
+  readonly #clock: Clock;
   readonly #writer: SocketWriter;
   readonly #output: OutputBuffer;
   readonly #position = { block: undefined, offset: 0, epoch: 0 };
@@ -61,6 +72,8 @@ export class SingleStream implements FrameSink {
   #connectionWindow = DEFAULT_WINDOW_BYTES;
   #streamWindow = DEFAULT_WINDOW_BYTES;
   #initialWindow = DEFAULT_WINDOW_BYTES;
+  /** It exists once the other end has announced its own. */
+  #sendWindow: SendWindow | undefined;
   #receivedBytes = 0;
   /** The parts of the outgoing message that have not found a window yet. */
   #unsent: Uint8Array[] = [];
@@ -75,7 +88,8 @@ export class SingleStream implements FrameSink {
   #isEnded = false;
 
   /** @param first the bytes that a server has read already. A client gives none. */
-  constructor(socket: Duplex, events: SingleStreamEvents, first?: Buffer) {
+  constructor(socket: Duplex, clock: Clock, events: SingleStreamEvents, first?: Buffer) {
+    this.#clock = clock;
     this.#events = events;
     this.#writer = new SocketWriter(socket, {
       onWritten: () => this.#continueMessage(),
@@ -144,12 +158,14 @@ export class SingleStream implements FrameSink {
 
   #fillWindow(): void {
     for (let [source] = this.#unsent; source !== undefined; [source] = this.#unsent) {
-      const window = Math.min(this.#connectionWindow, this.#streamWindow);
+      const credit = Math.min(this.#connectionWindow, this.#streamWindow);
+      const window = Math.min(credit, this.#sendWindow?.freeBytes ?? credit);
       if (window <= 0 || this.#writer.capacityBytes <= 0) return;
       const end = Math.min(source.length, window, FRAME_PAYLOAD_BYTES_MAX);
       this.#output.writeData(STREAM_ID, { source, start: 0, end }, this.#position);
       this.#connectionWindow -= end;
       this.#streamWindow -= end;
+      if (this.#sendWindow?.noteSent(end)) this.#output.writeFrame(FRAME.PING, 0, 0, PROBE);
       if (end === source.length) this.#unsent.shift();
       else this.#unsent[0] = source.subarray(end);
     }
@@ -177,17 +193,28 @@ export class SingleStream implements FrameSink {
     else if (type === FRAME.SETTINGS && !isAck) this.#takeSettings(frame);
     else if (type === FRAME.PING && !isAck)
       this.#output.writeFrame(FRAME.PING, FLAG.ACK, 0, buffer.subarray(start, end));
+    else if (type === FRAME.PING) this.#sendWindow?.acknowledge();
     else if (type === FRAME.RST_STREAM || type === FRAME.GOAWAY) this.#end("it was ended");
   }
 
   #takeSettings({ buffer, start, end }: Frame): void {
     for (let at = start; at < end; at += 6) {
-      if (buffer.readUInt16BE(at) !== SETTING.INITIAL_WINDOW_SIZE) continue;
+      const setting = buffer.readUInt16BE(at);
+      if (setting === HAS_SEND_WINDOW) this.#widen();
+      if (setting !== SETTING.INITIAL_WINDOW_SIZE) continue;
       const bytes = buffer.readUInt32BE(at + 2);
       this.#streamWindow += bytes - this.#initialWindow;
       this.#initialWindow = bytes;
     }
     this.#output.writeFrame(FRAME.SETTINGS, FLAG.ACK, 0, NOTHING);
+  }
+
+  #widen(): void {
+    if (this.#sendWindow !== undefined) return;
+    this.#sendWindow = new SendWindow(this.#clock);
+    const settings = encodeSettings([[SETTING.INITIAL_WINDOW_SIZE, WIDE_WINDOW_BYTES]]);
+    this.#output.writeFrame(FRAME.SETTINGS, 0, 0, settings);
+    this.#output.writeNumberFrame(FRAME.WINDOW_UPDATE, 0, WIDE_WINDOW_BYTES - WINDOW_BYTES);
   }
 
   #takeContent({ type, flags, buffer, start, end }: Frame): void {
