@@ -199,6 +199,7 @@ class StetNode {
     this.#deployments = new DeploymentClients(options, () => this.#partitions.schema(), {
       ingress: { url, whenKnown: () => (url() ? undefined : this.#ingressOpening?.promise) },
       localBuckets: (service) => this.#partitions.host?.localBuckets(service),
+      bucketsBeside: (service, id) => this.#partitions.host?.bucketsBeside(service, id),
       builtIn: (request, call) => this.#partitions.builtIn(request, call),
       onReplay: (replay) =>
         this.#partitions.host && noteJournalReplay(this.#partitions.host, replay),

@@ -29,6 +29,11 @@ export interface CallIdInputs {
   readonly mayMissOutcome: boolean;
   /** Set for an end user's call. Its idempotency key, given or generated, begins with this. */
   readonly keyPrefix?: string | undefined;
+  /**
+   * The call prefers the partition of this invocation, its caller, if nothing else determines one.
+   * Its start and its result then need no log records of their own.
+   */
+  readonly beside?: InvocationId | undefined;
 }
 
 export interface CallIdentity {
@@ -53,6 +58,8 @@ export interface LocalBucketSource {
    * partition. Returns undefined if the service's next call may go to any partition.
    */
   localBuckets(service: string): Uint8Array | undefined;
+  /** See `LocalBuckets.nextBeside`. Only the calls of handlers need it. */
+  bucketsBeside?(service: string, callerId: InvocationId): readonly number[] | undefined;
 }
 
 /** A shared buffer. Each ULID is formatted as a string before the next is generated. */
@@ -60,20 +67,22 @@ const ulidBytes = new Uint8Array(16);
 
 /**
  * Derives or generates the id of a call.
- * @param bucket selects the partition if nothing else determines it; undefined picks one at random
+ * @param givenBucket selects the partition if nothing else determines it; undefined picks one at random
  */
 export function identifyCall(
   details: CallIdInputs,
-  bucket: number | undefined,
+  givenBucket: number | undefined,
   { clock, random, partitions }: CallIdDependencies,
 ): CallIdentity {
-  const { target, idempotencyKey: given, keyPrefix } = details;
+  const { target, idempotencyKey: given, keyPrefix, beside } = details;
   const isKeyed = target.handlerType !== "workflow" && given !== undefined;
   const idempotencyKey = isKeyed ? storedIdempotencyKey(given, keyPrefix) : undefined;
   const derived = deriveInvocationId({ target, idempotencyKey });
   if (derived !== undefined) return { id: derived, idempotencyKey, isFresh: false };
   const isSpread = target.key === undefined && target.scope === undefined;
-  const localBuckets = isSpread ? partitions?.localBuckets(target.service) : undefined;
+  const near = isSpread && beside ? partitions?.bucketsBeside?.(target.service, beside) : undefined;
+  const bucket = givenBucket ?? near?.[random.nextBelow(near.length)];
+  const localBuckets = isSpread && !near ? partitions?.localBuckets(target.service) : undefined;
   const ulid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES), ulidBytes);
   if (!details.mayMissOutcome || (target.serviceType === "workflow" && keyPrefix === undefined)) {
     const id = mintInvocationId(target, bucket ?? chooseBucket(random, localBuckets), ulid);

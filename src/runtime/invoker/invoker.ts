@@ -149,7 +149,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       calls: new AttemptRequestBuilder(options),
       preemption: this.#preemption,
       incidents,
-      resolveCommand: (command, caller) => resolver.resolve(command, caller),
+      resolveCommand: (command, caller, beside) => resolver.resolve(command, caller, beside),
       ownerOf: (active) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
         onAwaiting: (stream) => {

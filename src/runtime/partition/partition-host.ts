@@ -309,6 +309,10 @@ export class PartitionHost implements PartitionClient, InspectorClient {
     return this.#router.localBuckets.next(service);
   }
 
+  bucketsBeside(service: string, callerId: InvocationId): readonly number[] | undefined {
+    return this.#router.localBuckets.nextBeside(service, this.partitionOf(callerId));
+  }
+
   request(
     invocationId: InvocationId,
     request: PartitionRequest,

@@ -56,6 +56,7 @@ export function advanceAttempt(
       });
     case "notification":
       if (isCancellation(event.entry)) return pushCancellation(attempt, event);
+      countCallResult(attempt, event.entryIndex, event.entry);
       return push(attempt, event.entryIndex, () => encodeFrames([event.entry]));
     case "command-durable":
       return write(attempt, () => [encodeCommandAck(event.commandIndex)]);
@@ -64,6 +65,11 @@ export function advanceAttempt(
     default:
       return assertNever(event);
   }
+}
+
+function countCallResult(attempt: Attempt, entryIndex: number, { type }: JournalEntry): void {
+  const isNewResult = type === NOTIFICATION_TYPES.call && entryIndex > attempt.lastEntryIndex;
+  if (isNewResult && attempt.openCalls !== undefined) attempt.openCalls--;
 }
 
 function suspendBetweenSteps(attempt: Attempt, withholds: boolean): readonly AttemptAction[] {

@@ -19,6 +19,7 @@ import type {
   DeploymentId,
   Failure,
   Future,
+  InvocationId,
   InvocationTarget,
   JournalCommand,
   JournalEntry,
@@ -34,6 +35,7 @@ import type { RelatedCommand } from "./failure-cause.ts";
 
 /** The inputs of an attempt that are fixed when its stream opens. */
 export interface AttemptContext extends CallingHandler {
+  readonly invocationId: InvocationId;
   readonly target: InvocationTarget;
   readonly deploymentId: DeploymentId;
   readonly version: ProtocolVersion;
@@ -44,6 +46,8 @@ export interface AttemptContext extends CallingHandler {
   readonly knownEntries: number;
   /** Number of commands among the replayed messages. */
   readonly commandCount: number;
+  /** The number of replayed calls without a result. It is unknown for a long journal. */
+  readonly openCalls: number | undefined;
   /** True if the replay contains an Output command. */
   readonly hasOutput: boolean;
   /**
@@ -83,10 +87,12 @@ export interface DeferredCommand {
 /**
  * Turns the ids and names of a decoded command into the form that the partition stores.
  * Synchronous.
+ * @param beside the caller's id, if none of its earlier calls still lacks a result
  */
 export type ResolveCommand = (
   command: WireCommand,
   caller: CallingHandler,
+  beside: InvocationId | undefined,
 ) => ResolvedCommand | DeferredCommand;
 
 export type AttemptInputEvent =
@@ -146,6 +152,7 @@ export interface Attempt {
   isPinned: boolean;
   /** Number of commands so far, which is the command index of the next one. */
   commandCount: number;
+  openCalls: number | undefined;
   hasOutput: boolean;
   /** Notifications up to this entry index have been sent. */
   lastEntryIndex: number;
@@ -193,6 +200,7 @@ export function createAttempt(
     hasHead: false,
     isPinned: context.isPinned,
     commandCount: context.commandCount,
+    openCalls: context.openCalls,
     hasOutput: context.hasOutput,
     lastEntryIndex: context.knownEntries - 1,
     hasProgress: false,

@@ -131,7 +131,9 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
   const command = decodeEntry(type, body);
   if (command === undefined) return unexpected(attempt, type);
   if ("reason" in command) return refuse(attempt, frame, command);
-  const resolved = attempt.context.resolveCommand(command, attempt.context);
+  const { context } = attempt;
+  const beside = attempt.openCalls === 0 ? context.invocationId : undefined;
+  const resolved = context.resolveCommand(command, context, beside);
   if (resolved.ok === undefined) return [{ kind: "look-up", frame, late: resolved }];
   return advanceOnCommand(attempt, frame, resolved);
 }
@@ -150,6 +152,7 @@ export function advanceOnCommand(
     if (attempt.suspension === "last-steps") attempt.suspension = "withholding";
   }
   attempt.commandCount++;
+  if (type === COMMAND_TYPES.call && attempt.openCalls !== undefined) attempt.openCalls++;
   if (type === COMMAND_TYPES.output) attempt.hasOutput = true;
   return store(attempt, {
     kind: "command",

@@ -6,6 +6,7 @@ import {
   INVOCATION_ID_BYTES,
   type InvocationId,
   isNotificationType,
+  NOTIFICATION_TYPES,
   randomSeedOf,
   splitJsonList,
   writeInvocationId,
@@ -186,18 +187,23 @@ export const NO_EAGER_STATE: EagerState = { entries: [], partial: true };
 
 /** Builds the fixed inputs of the attempt's state machine. */
 export function attemptContextOf(
+  invocationId: InvocationId,
   input: AttemptInput,
   plan: AttemptPlan,
   shared: { readonly limits: InvokerLimits; readonly resolveCommand: ResolveCommand },
 ): AttemptContext {
   let commandCount = input.long?.commandCount ?? 0;
   let hasOutput = input.long?.output !== undefined;
+  let openCalls = 0;
   for (const { type } of input.entries) {
     if (!isNotificationType(type)) commandCount++;
     if (type === COMMAND_TYPES.output) hasOutput = true;
+    else if (type === COMMAND_TYPES.call) openCalls++;
+    else if (type === NOTIFICATION_TYPES.call) openCalls--;
   }
   const { deployment, options, version } = plan;
   return {
+    invocationId,
     target: input.target,
     user: input.user,
     deploymentId: deployment.id,
@@ -206,6 +212,7 @@ export function attemptContextOf(
     isPinned: input.pinnedDeploymentId !== undefined && input.pinnedOrder === plan.libraryOrder,
     knownEntries: input.long?.length ?? input.entries.length,
     commandCount,
+    openCalls: input.long === undefined ? openCalls : undefined,
     hasOutput,
     isRequestResponse:
       deployment.protocolMode === "request-response" || options.inactivityTimeoutMs === 0,

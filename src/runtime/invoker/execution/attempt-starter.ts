@@ -201,7 +201,8 @@ export class AttemptStarter {
     const { environment, calls, preemption, resolveCommand } = this.#parts;
     const { deployment, version, options } = plan;
     if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
-    const context = attemptContextOf(input, plan, { limits: environment.limits, resolveCommand });
+    const shared = { limits: environment.limits, resolveCommand };
+    const context = attemptContextOf(active.invocationId, input, plan, shared);
     const request = calls.requestOf({
       deployment,
       version,

@@ -88,12 +88,21 @@ export class CallResolver {
     this.#handlers = new HandlerCache(options.schema);
   }
 
-  /** Turns the ids and names of a decoded command into the form that the partition stores. */
-  resolve(command: WireCommand, caller: CallingHandler): ResolvedCommand | DeferredCommand {
+  /**
+   * Turns the ids and names of a decoded command into the form that the partition stores.
+   * @param beside the caller's id, if a call may run in the caller's partition
+   */
+  resolve(
+    command: WireCommand,
+    caller: CallingHandler,
+    beside?: InvocationId,
+  ): ResolvedCommand | DeferredCommand {
     switch (command.kind) {
       case "call":
+        return this.#resolveAnyCall(command, caller, beside);
       case "one-way-call":
-        return this.#resolveAnyCall(command, caller);
+        // Nobody waits for a send, and a handler may make any number of them in a row.
+        return this.#resolveAnyCall(command, caller, undefined);
       case "send-signal":
         return resolveSignal(command);
       case "complete-awakeable":
@@ -106,7 +115,11 @@ export class CallResolver {
     }
   }
 
-  #resolveAnyCall(command: CallCommand, caller: CallingHandler): ResolvedCommand | DeferredCommand {
+  #resolveAnyCall(
+    command: CallCommand,
+    caller: CallingHandler,
+    beside: InvocationId | undefined,
+  ): ResolvedCommand | DeferredCommand {
     const { invocationIdCompletionId } = command;
     let { request } = command;
     const entry = this.#findHandler(request.service, request.handler);
@@ -120,7 +133,7 @@ export class CallResolver {
       }
       request = { ...request, scope };
     }
-    const built = this.#resolveCall(request, entry, caller);
+    const built = this.#resolveCall(request, entry, caller, beside);
     if ("kind" in built) return refused(built);
     if (built.problem !== undefined) return this.#invalid(command, built.problem);
     const call = this.#withSide(built.call, caller, command.kind);
@@ -230,6 +243,7 @@ export class CallResolver {
     request: CallRequest,
     entry: HandlerEntry,
     caller: CallingHandler,
+    beside: InvocationId | undefined,
   ): { readonly call: ResolvedCall; readonly problem: string | undefined } | CommandRefusal {
     const { headers, parameter: payload } = request;
     const keyProblem = findKeyProblem(request, entry);
@@ -255,6 +269,7 @@ export class CallResolver {
         user: isOwn ? caller.user : undefined,
         idempotencyKey: request.idempotencyKey,
         mayMissOutcome: false,
+        beside,
       },
       this.#options,
     );

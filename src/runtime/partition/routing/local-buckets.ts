@@ -27,6 +27,7 @@ const BUSIER_MAX = 1.25;
  */
 const ATTEMPT_SHARE_MAX = 0.5;
 const SERVICES_MAX = 1_000;
+const ALL_BUCKETS = Array.from({ length: SERVICE_BUCKET_COUNT }, (_, bucket) => bucket);
 
 /**
  * Keeps calls to plain services local. It lists the buckets of a service that map to partitions led
@@ -36,6 +37,9 @@ const SERVICES_MAX = 1_000;
 export class LocalBuckets {
   readonly #options: LocalBucketsOptions;
   readonly #byService = new Map<string, Uint8Array>();
+  /** The buckets of each service, by partition. */
+  readonly #byPartition = new Map<string, ReadonlyMap<number, readonly number[]>>();
+  #leadsAll = false;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #share = 1;
   /**
@@ -54,15 +58,36 @@ export class LocalBuckets {
    * It returns undefined if the call may go to any node.
    */
   next(service: string): Uint8Array | undefined {
+    // If this node leads all partitions, preferring local ones changes nothing.
+    return this.#staysNext() && !this.#leadsAll ? this.#bucketsOf(service) : undefined;
+  }
+
+  /**
+   * Like `next`, for a call that prefers its caller's partition. It returns the buckets to choose
+   * from: those of that partition, or all if the call may go to any node. It returns undefined if
+   * the partition has no bucket of the service.
+   */
+  nextBeside(service: string, partitionId: number): readonly number[] | undefined {
+    let byPartition = this.#byPartition.get(service);
+    if (byPartition === undefined) {
+      byPartition = Map.groupBy(ALL_BUCKETS, (bucket) => this.#partitionOf(service, bucket));
+      if (this.#byPartition.size >= SERVICES_MAX) this.#byPartition.clear();
+      this.#byPartition.set(service, byPartition);
+    }
+    const buckets = byPartition.get(partitionId);
+    return buckets === undefined || this.#staysNext() ? buckets : ALL_BUCKETS;
+  }
+
+  #staysNext(): boolean {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#checkedAtMs >= CHECK_MS) {
       this.#checkedAtMs = nowMs;
       this.#share = this.#findShare();
     }
     this.#credit += this.#share;
-    if (this.#credit < 1) return undefined;
+    if (this.#credit < 1) return false;
     this.#credit -= 1;
-    return this.#bucketsOf(service);
+    return true;
   }
 
   /**
@@ -77,19 +102,24 @@ export class LocalBuckets {
   #findShare(): number {
     const { table, isLedHere, peers, invoker } = this.#options;
     const ledCount = table.partitions.filter(({ partitionId }) => isLedHere(partitionId)).length;
-    // If this node leads all partitions or none, preferring local ones changes nothing.
-    if (ledCount === 0 || ledCount === table.count) return 0;
+    this.#leadsAll = ledCount === table.count;
+    if (this.#leadsAll) return 1;
+    if (ledCount === 0) return 0;
     const { invocations, concurrentAttemptsMax } = invoker.statistics();
     if (invocations > concurrentAttemptsMax * ATTEMPT_SHARE_MAX) return 0;
     return peers.load === undefined ? 1 : localCallFraction(peers.load());
   }
 
+  #partitionOf(service: string, bucket: number): number {
+    return this.#options.table.partitionIdOf(servicePartitionKey(service, bucket));
+  }
+
   #bucketsOf(service: string): Uint8Array {
     let buckets = this.#byService.get(service);
     if (buckets === undefined) {
-      const { table, isLedHere } = this.#options;
-      buckets = Uint8Array.from({ length: SERVICE_BUCKET_COUNT }, (_, bucket) =>
-        isLedHere(table.partitionIdOf(servicePartitionKey(service, bucket))) ? 1 : 0,
+      const { isLedHere } = this.#options;
+      buckets = Uint8Array.from(ALL_BUCKETS, (bucket) =>
+        isLedHere(this.#partitionOf(service, bucket)) ? 1 : 0,
       );
       if (this.#byService.size >= SERVICES_MAX) this.#byService.clear();
       this.#byService.set(service, buckets);
