@@ -37,8 +37,13 @@ function plainHandleOf(socket: Duplex): Handle | undefined {
 /**
  * Like `socket.on("data", receive)`, but bypasses the stream where possible. It sets the same
  * internals as the option `onread`, which Node offers only for outgoing connections.
+ * @param ownership `borrowed` saves a copy, but the bytes are valid only during the call
  */
-export function readSocketDirectly(socket: Duplex, receive: (bytes: Buffer) => void): void {
+export function readSocketDirectly(
+  socket: Duplex,
+  receive: (bytes: Buffer) => void,
+  ownership: "owned" | "borrowed" = "owned",
+): void {
   socket.on("data", receive);
   const handle = plainHandleOf(socket);
   const symbols = Object.getOwnPropertySymbols(socket);
@@ -46,11 +51,16 @@ export function readSocketDirectly(socket: Duplex, receive: (bytes: Buffer) => v
   const callback = symbols.find(({ description }) => description === "kBufferCb");
   if (handle?.useUserBuffer === undefined || buffer === undefined || callback === undefined) return;
   const onRead = (count: number): boolean => {
+    // Preserve the order: if the stream has buffered data or is paused, pass the bytes through it.
+    const isHeld = socket.readableLength > 0 || socket.readableFlowing !== true;
+    if (ownership === "borrowed" && !isHeld) {
+      receive(reads.subarray(0, count));
+      return true;
+    }
     const memory = allocatePooledBytes(count);
     const bytes = Buffer.from(memory.buffer, memory.byteOffset, count);
     reads.copy(bytes, 0, 0, count);
-    // Preserve the order: if the stream has buffered data or is paused, pass the bytes through it.
-    if (socket.readableLength > 0 || socket.readableFlowing !== true) return socket.push(bytes);
+    if (isHeld) return socket.push(bytes);
     receive(bytes);
     return true;
   };

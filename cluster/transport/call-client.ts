@@ -1,8 +1,14 @@
 import type { Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { NODE_RPC_BYTES_MAX } from "#base/size-limits";
-import { readCallBatch, writeCallAbandoned, writeCallRequest } from "./calls-codec.ts";
+import {
+  callRequestParts,
+  readCallBatch,
+  writeCallAbandoned,
+  writeCallRequest,
+} from "./calls-codec.ts";
 import { FrameQueue, type FrameSink } from "./frame-queue.ts";
+import { isLargePayload } from "./message-parts.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import { PendingCalls } from "./pending-calls.ts";
 
@@ -61,6 +67,10 @@ export class CallClient {
       );
     }
     return this.#pending.add({ service, node }, options, (id) => {
+      if (isLargePayload(payload)) {
+        this.#queue.addParts(callRequestParts({ id, service, payload }));
+        return;
+      }
       writeCallRequest(this.#queue.writer, { id, service, payload });
       this.#queue.added();
     });

@@ -6,12 +6,14 @@ import type { CallLimits } from "./call-client.ts";
 import type { Caller } from "./callers.ts";
 import {
   type CallBatchVisitor,
+  callReplyParts,
   readCallBatch,
   writeCallFailure,
   writeCallReply,
 } from "./calls-codec.ts";
-import { FrameQueue, type FrameSink } from "./frame-queue.ts";
+import { FrameQueue, type FrameSink, sinkOfParts, writeToSink } from "./frame-queue.ts";
 import type { LocalServices } from "./local-services.ts";
+import { isLargePayload } from "./message-parts.ts";
 import type { IncomingCall } from "./node-calls.ts";
 
 /** The dependencies of a `CallServer`, which serves the calls of one stream. */
@@ -68,14 +70,14 @@ export class CallServer {
 
   /** Attaches the stream to which responses are written. */
   attach(sink: FrameSink): void {
-    this.#queue.attach({
-      write: (bytes, onWritten) => {
-        sink.write(bytes, () => {
+    this.#queue.attach(
+      sinkOfParts((parts, onWritten) => {
+        writeToSink(sink, parts, () => {
           onWritten();
           this.#sendWaiting();
         });
-      },
-    });
+      }),
+    );
   }
 
   /** Handles a batch of requests from the stream. Throws `WireFormatError` if it is malformed. */
@@ -166,6 +168,10 @@ export class CallServer {
   }
 
   #send(id: number, payload: Uint8Array): void {
+    if (isLargePayload(payload)) {
+      this.#queue.addParts(callReplyParts(id, payload));
+      return;
+    }
     writeCallReply(this.#queue.writer, id, payload);
     this.#queue.added();
   }

@@ -8,6 +8,7 @@ import { ByteReader, WireFormatError } from "#base/byte-reader";
 import type { ByteWriter } from "#base/byte-writer";
 import { CLUSTER_ERROR_CODES, ClusterError, type ClusterErrorCode } from "#base/cluster-error";
 import { bytes, decode, encode, field, message, optional, string, uint } from "#base/wire-codec";
+import { fieldParts, messageParts, type Parts } from "./message-parts.ts";
 import { RemoteCallError } from "./node-calls.ts";
 
 /** Receives the parts of a call batch, in order. Payloads are views into the batch. */
@@ -72,6 +73,19 @@ export function writeCallRequest(writer: ByteWriter, request: CallRequest): void
 export function writeCallReply(writer: ByteWriter, id: number, payload: Uint8Array): void {
   writer.writeVarint(REPLY_TAG);
   callReply.write(writer, { id, payload, error: undefined });
+}
+
+/** Encodes a request without copying its payload, which overrides the empty one before it. */
+export function callRequestParts({ id, service, payload }: CallRequest): Parts {
+  const write = (writer: ByteWriter) => callRequest.write(writer, { id, service, payload: EMPTY });
+  return messageParts(REQUEST_TAG, write, fieldParts(3 * 8 + 2, [payload]));
+}
+
+/** Encodes a reply without copying its payload. */
+export function callReplyParts(id: number, payload: Uint8Array): Parts {
+  const rest = { id, payload: undefined, error: undefined };
+  const write = (writer: ByteWriter) => callReply.write(writer, rest);
+  return messageParts(REPLY_TAG, write, fieldParts(2 * 8 + 2, [payload]));
 }
 
 /** Appends the error of a call to a batch. */

@@ -1,4 +1,5 @@
 import { ByteWriter } from "#base/byte-writer";
+import { byteCountOf, joinParts, type Parts } from "./message-parts.ts";
 
 /** The destination of frames: a stream that accepts one message at a time. */
 export interface FrameSink {
@@ -7,6 +8,18 @@ export interface FrameSink {
    * then.
    */
   write(bytes: Uint8Array, onWritten: () => void): void;
+  /** Like `write`, for a sink that needs no contiguous bytes. */
+  writeParts?(parts: Parts, onWritten: () => void): void;
+}
+
+/** Writes one message, and joins its parts only if the sink needs that. */
+export function writeToSink(sink: FrameSink, parts: Parts, onWritten: () => void): void {
+  if (sink.writeParts === undefined) sink.write(joinParts(parts), onWritten);
+  else sink.writeParts(parts, onWritten);
+}
+
+export function sinkOfParts(writeParts: (parts: Parts, onWritten: () => void) => void): FrameSink {
+  return { write: (bytes, onWritten) => writeParts([bytes], onWritten), writeParts };
 }
 
 export interface FrameQueueOptions {
@@ -22,7 +35,8 @@ export interface FrameQueueOptions {
 }
 
 interface SealedBatch {
-  readonly bytes: Uint8Array;
+  readonly parts: Parts;
+  readonly byteCount: number;
   readonly frameCount: number;
 }
 
@@ -37,7 +51,7 @@ const BUFFER_BYTES_MAX = 64 * 1024;
  * at a time.
  *
  * A producer writes a frame into `writer` and then calls `added`. A frame that fails halfway,
- * without a call of `added`, is discarded.
+ * without a call of `added`, is discarded. A frame with a large payload goes to `addParts` instead.
  */
 export class FrameQueue {
   readonly #writer = new ByteWriter(BUFFER_BYTES_MIN);
@@ -57,12 +71,12 @@ export class FrameQueue {
   readonly #urgent = new ByteWriter(BUFFER_BYTES_MIN);
   #urgentFrames = 0;
   #sealedBytes = 0;
-  /**
-   * The number of complete frames in the batch being filled; `#openBytes` is their size. The writer
-   * may also hold the start of an incomplete frame.
-   */
+  /** The number of complete frames in the batch being filled; `#openBytes` is their size. */
   #openFrames = 0;
   #openBytes = 0;
+  /** That batch consists of these parts, and then the first `#writerBytes` of the writer. */
+  #openParts: Uint8Array[] = [];
+  #writerBytes = 0;
   #isBusy = false;
   #isFlushDeferred = false;
   #droppedFrames = 0;
@@ -75,7 +89,7 @@ export class FrameQueue {
 
   /** The writer for the next frame. The frame is queued once `added` is called. */
   get writer(): ByteWriter {
-    return this.#writer.cutTo(this.#openBytes);
+    return this.#writer.cutTo(this.#writerBytes);
   }
 
   /** Bytes that have not been given to the stream. */
@@ -112,14 +126,39 @@ export class FrameQueue {
    * @param frameCount the number of frames to count in the statistics
    */
   added(frameCount = 1): void {
-    const frameBytes = this.#writer.length - this.#openBytes;
-    if (this.#options.isUnordered === true && frameBytes >= BATCH_BYTES) {
-      this.#setAside(frameBytes, frameCount);
-      this.#flushLater();
+    const frameBytes = this.#writer.length - this.#writerBytes;
+    if (this.#mayBePassed(frameBytes)) {
+      this.#setAside([this.#writer.written.slice(this.#writerBytes)], frameCount);
       return;
     }
+    this.#writerBytes += frameBytes;
+    this.#countOpen(frameBytes, frameCount);
+  }
+
+  /** Queues one frame without copying it. */
+  addParts(frame: Parts): void {
+    const frameBytes = byteCountOf(frame);
+    if (this.#mayBePassed(frameBytes)) {
+      this.#setAside(frame, 1);
+      return;
+    }
+    this.#finishPart();
+    for (const part of frame) this.#openParts.push(part);
+    this.#countOpen(frameBytes, 1);
+  }
+
+  #mayBePassed(frameBytes: number): boolean {
+    return this.#options.isUnordered === true && frameBytes >= BATCH_BYTES;
+  }
+
+  #finishPart(): void {
+    if (this.#writerBytes > 0) this.#openParts.push(this.writer.finishShared());
+    this.#writerBytes = 0;
+  }
+
+  #countOpen(frameBytes: number, frameCount: number): void {
     this.#openFrames += frameCount;
-    this.#openBytes = this.#writer.length;
+    this.#openBytes += frameBytes;
     if (this.#openBytes >= BATCH_BYTES) this.#seal();
     this.#flushLater();
   }
@@ -134,7 +173,7 @@ export class FrameQueue {
       this.added(frameCount);
       return;
     }
-    this.#urgent.writeRaw(this.#writer.written.subarray(this.#openBytes));
+    this.#urgent.writeRaw(this.#writer.written.subarray(this.#writerBytes));
     this.#urgentFrames += frameCount;
   }
 
@@ -156,11 +195,11 @@ export class FrameQueue {
     const batch = (isPassedNext ? this.#passed.shift() : undefined) ?? this.#sealed.shift();
     if (batch === undefined) return;
     this.#isPassedDue = !isPassedNext && this.#passed.length > 0;
-    this.#sealedBytes -= batch.bytes.length;
+    this.#sealedBytes -= batch.byteCount;
     this.#sentFrames += batch.frameCount + this.#urgentFrames;
     this.#sentBatches++;
     this.#isBusy = true;
-    sink.write(this.#withUrgent(batch.bytes), () => {
+    writeToSink(sink, this.#withUrgent(batch.parts), () => {
       // Ignore the callback of a stream that has been replaced.
       if (this.#sink !== sink) return;
       this.#isBusy = false;
@@ -173,14 +212,10 @@ export class FrameQueue {
    * message per event loop turn. Appending keeps them in order behind any earlier urgent frames in
    * the batch.
    */
-  #withUrgent(batch: Uint8Array): Uint8Array {
+  #withUrgent(batch: Parts): Parts {
     if (this.#urgent.length === 0) return batch;
-    const bytes = new Uint8Array(batch.length + this.#urgent.length);
-    bytes.set(batch);
-    bytes.set(this.#urgent.written, batch.length);
-    this.#urgent.cutTo(0);
     this.#urgentFrames = 0;
-    return bytes;
+    return [...batch, this.#urgent.finish()];
   }
 
   /** Attaches a stream, and starts sending the queued frames immediately. */
@@ -209,30 +244,27 @@ export class FrameQueue {
     this.#sealedBytes = 0;
   }
 
-  /**
-   * Moves the large frame that was just written into a message of its own, which small frames may
-   * overtake. The earlier frames stay in the current batch.
-   */
-  #setAside(frameBytes: number, frameCount: number): void {
-    const start = this.#openBytes;
-    const bytes = this.#writer.detach(BUFFER_BYTES_MAX);
-    this.#passed.push({ bytes: bytes.subarray(start), frameCount });
-    this.#sealedBytes += frameBytes;
-    if (start > 0) this.#writer.writeRaw(bytes.subarray(0, start));
+  /** Queues a large frame as a message of its own, which small frames may overtake. */
+  #setAside(parts: Parts, frameCount: number): void {
+    const byteCount = byteCountOf(parts);
+    this.#passed.push({ parts, byteCount, frameCount });
+    this.#sealedBytes += byteCount;
+    this.#flushLater();
   }
 
   /** Closes the open batch, and drops the oldest batches if the queue exceeds its limit. */
   #seal(): void {
     const length = this.#openBytes;
     if (length === 0) return;
-    const bytes = this.writer.finishShared();
-    this.#sealed.push({ bytes, frameCount: this.#openFrames });
+    this.#finishPart();
+    this.#sealed.push({ parts: this.#openParts, byteCount: length, frameCount: this.#openFrames });
+    this.#openParts = [];
     this.#sealedBytes += length;
     this.#openFrames = 0;
     this.#openBytes = 0;
     while (this.#sealedBytes > this.#options.bytesMax && this.#sealed.length > 1) {
       const dropped = this.#sealed.shift() as SealedBatch;
-      this.#sealedBytes -= dropped.bytes.length;
+      this.#sealedBytes -= dropped.byteCount;
       this.#droppedFrames += dropped.frameCount;
     }
   }

@@ -111,7 +111,7 @@ export const HELLO_KEY = "stet-hello-bin";
 export const ERROR_KEY = "stet-error-bin";
 /**
  * The HTTP/2 flow control window: the bytes that may be in flight on a connection before the
- * receiver reads them.
+ * receiver reads them. The Raft stream may exceed it on a far link (`SendWindow`).
  */
 export const WINDOW_BYTES = 1024 * 1024;
 

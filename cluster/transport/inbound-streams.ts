@@ -9,6 +9,7 @@ import { NODE_STREAM_OPERATIONS } from "#base/service-table";
 import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
 import { CallServer } from "./call-server.ts";
 import { callerOf } from "./callers.ts";
+import { sinkOfParts, writeToSink } from "./frame-queue.ts";
 import type { AcceptedStream, InboundHandler, IncomingStream } from "./grpc.ts";
 import {
   createHello,
@@ -180,11 +181,11 @@ export class InboundStreams implements InboundHandler {
         if (isLast) server.receive(requests.take());
       },
     };
-    server.attach({
-      write: (bytes, onWritten) => {
-        if (!peer.respond(inbound, bytes, onWritten)) served.write(bytes, onWritten);
-      },
-    });
+    server.attach(
+      sinkOfParts((parts, onWritten) => {
+        if (!peer.respond(inbound, parts, onWritten)) writeToSink(served, parts, onWritten);
+      }),
+    );
     peer.addInbound(inbound);
     peer.setInboundRaft(inbound);
   }

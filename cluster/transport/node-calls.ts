@@ -20,7 +20,8 @@ export interface IncomingCall {
  *
  * A handler may take any amount of time. The payload is a view into a larger buffer, so a handler
  * that keeps a small part for long should copy it. An error's `code` and `details` reach the caller
- * unchanged. An error without a code arrives with the code `INTERNAL`.
+ * unchanged. An error without a code arrives with the code `INTERNAL`. The response must never
+ * change, since the transport does not copy a large one.
  *
  * @param fromNode node id of the caller; 0 for tools and for nodes that are not members yet
  */
@@ -56,7 +57,7 @@ export interface NodeCalls {
    * The handler runs at most once per call. After `NODE_UNREACHABLE`, `CALL_TIMED_OUT` and
    * `CALL_ABANDONED` it is unknown whether it ran.
    *
-   * @param payload must not be changed while the call runs
+   * @param payload must never change, since it may still be queued when the call has failed
    * @throws ClusterError `NODE_UNREACHABLE`, `SERVICE_UNKNOWN`, `CALLER_REFUSED`, `CALL_TIMED_OUT`,
    *   `CALL_ABANDONED`, or `OVERLOADED` (too much is queued for the node, and the handler did not
    *   run). The handler's own error arrives as `ClusterError` if it has a cluster error code, else

@@ -1,10 +1,17 @@
-import { ByteWriter } from "#base/byte-writer";
 import type { Message } from "#raft";
 import { CallClient } from "./call-client.ts";
-import { FrameQueue, type FrameSink } from "./frame-queue.ts";
+import { FrameQueue, type FrameSink, sinkOfParts, writeToSink } from "./frame-queue.ts";
 import type { SharedLinkDependencies } from "./link-environment.ts";
+import { byteCountOf, fieldParts, type Parts, splitParts } from "./message-parts.ts";
 import type { PeerStreams } from "./peer-dialer.ts";
-import { CALL_TAGS, type Ping, writePing, writeRaftMessage } from "./raft-codec.ts";
+import {
+  CALL_TAGS,
+  type Ping,
+  prefersParts,
+  raftMessageParts,
+  writePing,
+  writeRaftMessage,
+} from "./raft-codec.ts";
 
 /**
  * Raft messages that carry log entries are dropped while this many bytes are queued for the peer.
@@ -26,7 +33,7 @@ const URGENT: ReadonlySet<Message["type"]> = new Set([
 
 /** A batch of one queue that waits for the next message. */
 interface Batch {
-  readonly bytes: Uint8Array;
+  readonly parts: Parts;
   readonly onWritten: () => void;
 }
 
@@ -38,7 +45,6 @@ export class PeerOutput {
   readonly raft: FrameQueue;
   readonly calls: CallClient;
   readonly #deferTurn: (run: () => void) => void;
-  readonly #writer = new ByteWriter();
   /** The Raft stream, if the peer takes calls on it. */
   #shared: FrameSink | undefined;
   #raftBatch: Batch | undefined;
@@ -84,6 +90,10 @@ export class PeerOutput {
     // In a long queue, large entries of many Raft groups would evict each other forever. So new
     // ones are dropped, and Raft resends them after the queued ones are sent.
     if (message.entries.length > 0 && this.raft.queuedBytes >= CROWDED_BYTES) return false;
+    if (prefersParts(message)) {
+      this.raft.addParts(raftMessageParts(group, message));
+      return true;
+    }
     writeRaftMessage(this.raft.writer, group, message);
     if (URGENT.has(message.type)) this.raft.addedUrgent();
     else this.raft.added();
@@ -100,10 +110,10 @@ export class PeerOutput {
    * Adds a `CallBatch` of responses to the next message. Returns false if there is no shared stream
    * or if the batch is large: it then has to go back over the stream of its requests.
    */
-  takeResponses(bytes: Uint8Array, onWritten: () => void): boolean {
+  takeResponses(parts: Parts, onWritten: () => void): boolean {
     const isFree = this.#shared !== undefined && this.#responses === undefined;
-    if (!isFree || bytes.length > PIECE_BYTES) return false;
-    this.#responses = { bytes, onWritten };
+    if (!isFree || byteCountOf(parts) > PIECE_BYTES) return false;
+    this.#responses = { parts, onWritten };
     this.#flushLater();
     return true;
   }
@@ -120,12 +130,10 @@ export class PeerOutput {
   }
 
   #sinkOf(take: (batch: Batch) => void): FrameSink {
-    return {
-      write: (bytes, onWritten) => {
-        take({ bytes, onWritten });
-        this.#flushLater();
-      },
-    };
+    return sinkOfParts((parts, onWritten) => {
+      take({ parts, onWritten });
+      this.#flushLater();
+    });
   }
 
   #flushLater(): void {
@@ -141,13 +149,10 @@ export class PeerOutput {
 
   #send(): void {
     const [stream, raft, responses] = [this.#shared, this.#raftBatch, this.#responses];
-    const writer = this.#writer;
     this.#raftBatch = this.#responses = undefined;
-    // A message with only Raft's batch needs no copy.
-    const alone = responses === undefined && this.#requests === undefined ? raft : undefined;
-    if (raft !== undefined && alone === undefined) writer.writeRaw(raft.bytes);
-    if (responses !== undefined) writer.bytesField(CALL_TAGS.responses, responses.bytes);
-    const requests = this.#writeRequests();
+    const parts = raft === undefined ? [] : raft.parts.slice();
+    if (responses !== undefined) parts.push(...fieldParts(CALL_TAGS.responses, responses.parts));
+    const requests = this.#writeRequests(parts);
     this.#isBusy = true;
     const goOn = (): void => {
       if (this.#shared !== stream) return;
@@ -158,18 +163,22 @@ export class PeerOutput {
       this.flush();
     };
     // The rest of this turn goes into the next message, even if the socket takes this one at once.
-    stream?.write(alone?.bytes ?? writer.finishShared(), () => this.#deferTurn(goOn));
+    if (stream !== undefined) writeToSink(stream, parts, () => this.#deferTurn(goOn));
   }
 
   /** Writes the next piece of the requests, and returns their batch if that was its last. */
-  #writeRequests(): Batch | undefined {
+  #writeRequests(message: Uint8Array[]): Batch | undefined {
     const batch = this.#requests;
     if (batch === undefined) return undefined;
-    const { bytes, onWritten } = batch;
-    const isLast = bytes.length <= PIECE_BYTES;
-    this.#requests = isLast ? undefined : { bytes: bytes.subarray(PIECE_BYTES), onWritten };
-    const tag = isLast ? CALL_TAGS.requests : CALL_TAGS.requestsPart;
-    this.#writer.bytesField(tag, isLast ? bytes : bytes.subarray(0, PIECE_BYTES));
-    return isLast ? batch : undefined;
+    const { parts, onWritten } = batch;
+    if (byteCountOf(parts) <= PIECE_BYTES) {
+      this.#requests = undefined;
+      message.push(...fieldParts(CALL_TAGS.requests, parts));
+      return batch;
+    }
+    const [piece, rest] = splitParts(parts, PIECE_BYTES);
+    this.#requests = { parts: rest, onWritten };
+    message.push(...fieldParts(CALL_TAGS.requestsPart, piece));
+    return undefined;
   }
 }

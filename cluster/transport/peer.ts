@@ -7,6 +7,7 @@ import type { Hello } from "./hello.ts";
 import { IdlePingNegotiation } from "./idle-ping-negotiation.ts";
 import type { InboundPeerStream, InboundRaftStream } from "./inbound-peer-stream.ts";
 import type { SharedLinkDependencies } from "./link-environment.ts";
+import type { Parts } from "./message-parts.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChangeCause, PeerState, PeerStatus } from "./node-peers.ts";
 import { PeerDialer, type PeerStreams, unreachableError } from "./peer-dialer.ts";
@@ -14,10 +15,7 @@ import { GossipThrottle, type PeerFailureReport } from "./peer-gossip.ts";
 import { PeerOutput } from "./peer-output.ts";
 import { type Ping, REQUESTED_PING_RATES, readRaftBatch } from "./raft-codec.ts";
 
-/**
- * A silent peer that returns within this time, plus the round trips of a dial, was only slow, so
- * declaring it down was a false alarm.
- */
+/** A silent peer that returns within this time, plus a dial's round trips, was a false alarm. */
 const SLOW_MS_MAX = 2_500;
 /** On an idle link, pings resume once a call has waited this fraction of the ping interval. */
 const PROMPT_SHARE = 0.5;
@@ -191,7 +189,7 @@ export class Peer {
   }
 
   /** Sends responses with the next message to the peer. Returns false if that is not possible. */
-  respond(inbound: InboundRaftStream, responses: Uint8Array, onWritten: () => void): boolean {
+  respond(inbound: InboundRaftStream, responses: Parts, onWritten: () => void): boolean {
     if (!this.#output.takeResponses(responses, onWritten)) return false;
     this.#answered = inbound;
     this.noteUse();

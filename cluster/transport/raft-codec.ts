@@ -26,6 +26,7 @@ import {
   NO_NODE,
   type Snapshot,
 } from "#raft";
+import { fieldParts, isLargePayload, messageParts, type Parts } from "./message-parts.ts";
 import { type Vitals, vitalsCodec } from "./vitals.ts";
 
 /**
@@ -168,6 +169,27 @@ const BATCH_PING_TAG = 2 * 8 + 2;
 export function writeRaftMessage(writer: ByteWriter, group: number, message: Message): void {
   writer.writeVarint(BATCH_MESSAGE_TAG);
   writeRaftEnvelope(writer, group, message);
+}
+
+/** A message with more entries is copied, since each entry costs several parts. */
+const PARTED_ENTRIES_MAX = 128;
+
+/** Returns true if `raftMessageParts` is cheaper for the message than `writeRaftMessage`. */
+export function prefersParts({ entries }: Message): boolean {
+  return entries.length <= PARTED_ENTRIES_MAX && entries.some(({ data }) => isLargePayload(data));
+}
+
+/** Encodes a Raft message for a batch without copying the data of its entries. */
+export function raftMessageParts(group: number, message: Message): Parts {
+  const entries = message.entries.flatMap(({ term, index, type, data }) =>
+    messageParts(
+      8 * 8 + 2,
+      (writer) => entryCodec.write(writer, { term, index, type, data: EMPTY }),
+      fieldParts(4 * 8 + 2, [data]),
+    ),
+  );
+  const rest = { ...message, entries: [] };
+  return messageParts(BATCH_MESSAGE_TAG, (to) => writeRaftEnvelope(to, group, rest), entries);
 }
 
 /** Appends a ping to the batch in `writer`. */

@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 import type { Clock } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { decodeError, encodeError } from "./calls-codec.ts";
+import { sinkOfParts } from "./frame-queue.ts";
 import {
   type DialedStreamEvents,
   type DialOptions,
@@ -22,6 +23,7 @@ import {
   unreadable,
 } from "./grpc.ts";
 import { decodeHello, encodeHello, type Hello } from "./hello.ts";
+import type { Parts } from "./message-parts.ts";
 import { SingleStream } from "./single-stream.ts";
 
 const CONTENT_TYPE = { "content-type": "application/grpc" };
@@ -47,7 +49,11 @@ export class DialedRaftStream implements NodeStream {
   }
 
   write(bytes: Uint8Array, onWritten: () => void): void {
-    this.#stream?.write(bytes, onWritten);
+    this.writeParts([bytes], onWritten);
+  }
+
+  writeParts(parts: Parts, onWritten: () => void): void {
+    this.#stream?.write(parts, onWritten);
   }
 
   destroy(): void {
@@ -130,7 +136,7 @@ export function acceptRaftStream(
     const hello = toBase64(encodeHello(own));
     stream.sendHeaders({ ":status": "200", ...CONTENT_TYPE, [HELLO_KEY]: hello });
     return {
-      write: (bytes: Uint8Array, onWritten: () => void) => stream.write(bytes, onWritten),
+      ...sinkOfParts((parts, onWritten) => stream.write(parts, onWritten)),
       get bytesRead() {
         return (socket as Socket).bytesRead;
       },

@@ -10,7 +10,7 @@ export type RaftMessageHandler = (group: number, message: Message, fromNode: num
  * acknowledge them. Messages with a snapshot go through `SnapshotTransport`.
  */
 export interface RaftTransport {
-  /** Queues a message for the node; it is encoded before this returns. */
+  /** Queues a message for the node. The data of its entries must never change afterwards. */
   send(nodeId: number, group: number, message: Message): void;
   /** Sets the handler of incoming messages. Call it once, before the first message arrives. */
   onMessage(handler: RaftMessageHandler): void;

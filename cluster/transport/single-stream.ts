@@ -19,8 +19,8 @@ import {
   SETTING,
 } from "#http2/protocol";
 import { SocketWriter } from "#http2/socket-writer";
-import type { FrameSink } from "./frame-queue.ts";
 import { WINDOW_BYTES } from "./grpc.ts";
+import { byteCountOf, type Parts } from "./message-parts.ts";
 import { SendWindow, WIDE_WINDOW_BYTES } from "./send-window.ts";
 
 export interface SingleStreamEvents {
@@ -60,7 +60,7 @@ export function beginsSingleStream(first: Buffer): boolean {
  * One end of an HTTP/2 connection that carries exactly one gRPC stream. The other end may be
  * grpc-js. A message costs one write to the socket, and none of the layers of Node's HTTP/2.
  */
-export class SingleStream implements FrameSink {
+export class SingleStream {
   readonly #events: SingleStreamEvents;
   readonly #clock: Clock;
   readonly #writer: SocketWriter;
@@ -78,8 +78,6 @@ export class SingleStream implements FrameSink {
   /** The parts of the outgoing message that have not found a window yet. */
   #unsent: Uint8Array[] = [];
   #onWritten: (() => void) | undefined;
-  /** The chunk that is being parsed. Unlike the parser's own buffer, it is never reused. */
-  #chunk: Buffer | undefined;
   /** The incoming prefix or message that is being filled. */
   #incoming = allocatePooledBytes(PREFIX_BYTES);
   #filledBytes = 0;
@@ -101,7 +99,7 @@ export class SingleStream implements FrameSink {
     else socket.unshift(first.subarray(PREFACE.length));
     this.#output.writeFrame(FRAME.SETTINGS, 0, 0, SETTINGS);
     this.#output.writeNumberFrame(FRAME.WINDOW_UPDATE, 0, WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
-    readSocketDirectly(socket, (chunk) => this.#read(chunk));
+    readSocketDirectly(socket, (chunk) => this.#read(chunk), "borrowed");
     socket.resume();
     socket.on("error", (error) => this.#end(error.message));
     socket.on("close", () => this.#end("the connection was closed"));
@@ -122,10 +120,12 @@ export class SingleStream implements FrameSink {
     } else this.#writer.flush();
   }
 
-  write(bytes: Uint8Array, onWritten: () => void): void {
+  /** Writes one message, and calls back when the next may follow. */
+  write(parts: Parts, onWritten: () => void): void {
+    const size = byteCountOf(parts);
     const prefix = allocatePooledBytes(PREFIX_BYTES);
-    for (let at = 1; at < PREFIX_BYTES; at++) prefix[at] = bytes.length >>> (32 - 8 * at);
-    this.#unsent = [prefix, bytes];
+    for (let at = 1; at < PREFIX_BYTES; at++) prefix[at] = size >>> (32 - 8 * at);
+    this.#unsent = [prefix, ...parts];
     this.#onWritten = onWritten;
     if (this.#isEnded) return;
     this.#fillWindow();
@@ -172,13 +172,11 @@ export class SingleStream implements FrameSink {
   }
 
   #read(chunk: Buffer): void {
-    this.#chunk = chunk;
     try {
       this.#parser.push(chunk, chunk.length);
     } catch (error) {
       this.#end(`Protocol error: ${(error as Error).message}`);
     }
-    this.#chunk = undefined;
     this.#continueMessage();
   }
 
@@ -243,13 +241,17 @@ export class SingleStream implements FrameSink {
     this.#receivedBytes = 0;
   }
 
+  /** Copies each message once, since the buffers of the socket and the parser are reused. */
   #takeData(buffer: Buffer, from: number, to: number): void {
     for (let at = from; at < to && !this.#isEnded; ) {
-      const isAtStart = this.#isInPrefix && this.#filledBytes === 0 && buffer === this.#chunk;
+      const isAtStart = this.#isInPrefix && this.#filledBytes === 0;
       const start = at + PREFIX_BYTES;
       const end = isAtStart && start <= to ? start + sizeAt(buffer, at) : Infinity;
       if (end <= to) {
-        this.#events.onMessage(buffer.subarray(start, end));
+        const memory = allocatePooledBytes(end - start);
+        const message = Buffer.from(memory.buffer, memory.byteOffset, memory.length);
+        buffer.copy(message, 0, start, end);
+        this.#events.onMessage(message);
         at = end;
       } else at += this.#gather(buffer, at, to);
     }
