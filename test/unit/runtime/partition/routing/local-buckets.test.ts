@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { partitionKeyHigh32, partitionKeyLow32 } from "#core/model/index";
+import { partitionKeyHigh32, partitionKeyLow32, SERVICE_BUCKET_COUNT } from "#core/model/index";
 import { target } from "#fixtures/partition-commands";
 import { type CallIdDependencies, identifyCall } from "#runtime/calls/call-identity";
 import { LocalBuckets, localCallFraction } from "#runtime/partition/routing/local-buckets";
@@ -100,6 +100,20 @@ describe("calls of plain services", () => {
     node.led = new Set();
     expect(node.stayingShare()).toBe(0);
   });
+});
+
+test("calls beside their caller leave a node that is busier than the others", () => {
+  const node = new Node();
+  const countSpread = () =>
+    Array.from({ length: 100 }, () => node.localBuckets.nextBeside("Greeter", 4)).filter(
+      (buckets) => buckets?.length === SERVICE_BUCKET_COUNT,
+    ).length;
+  expect(countSpread()).toBe(0);
+
+  node.load = { own: 1, others: [0.25, 0.25] };
+  node.nowMs += 1_000;
+
+  expect(countSpread()).toBe(50);
 });
 
 test("a node with little to do keeps its calls, however idle the others are", () => {
