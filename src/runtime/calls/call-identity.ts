@@ -67,7 +67,7 @@ const ulidBytes = new Uint8Array(16);
 
 /**
  * Derives or generates the id of a call.
- * @param givenBucket selects the partition if nothing else determines it; undefined picks one at random
+ * @param givenBucket selects the partition if nothing else determines it; undefined picks one
  */
 export function identifyCall(
   details: CallIdInputs,
