@@ -8,6 +8,7 @@ import { backgroundScheduler, systemScheduler } from "#async/timers";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
+import { delayAlignedToSecondMs } from "#base/next-second";
 import type { ServerArguments } from "#cli/program";
 import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
@@ -31,7 +32,7 @@ import {
   createMetrics,
   systemClock,
 } from "#platform/telemetry/index";
-import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
+import { tuneBufferCollection, tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { REVISION, VERSION } from "#platform/version";
 import { AccessFolder } from "#security/ca/access-folder";
 import { parseJoinToken } from "#security/ca/join-token";
@@ -167,11 +168,18 @@ export async function serve(
   companion?.onReady(node);
   link?.open(askClusterOf(node));
   tuneV8();
+  keepTuningBuffers(configuration.worker.memoryScale);
   backgroundScheduler.after(COMPILED_AFTER_MS, () => {
     withDefaultV8Flags(() => import.meta.keepCompiled?.("node"));
   });
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, { logger, awaitsSteps: !companion });
+}
+
+function keepTuningBuffers(memoryScale: number): void {
+  tuneBufferCollection(memoryScale);
+  const pauseMs = delayAlignedToSecondMs(performance.now());
+  backgroundScheduler.after(pauseMs, () => keepTuningBuffers(memoryScale));
 }
 
 /** Replaces this process by a new run of the same command, under the same process id. */

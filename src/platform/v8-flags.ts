@@ -3,7 +3,7 @@
  * cached code that was compiled under other flags. That includes the code cache of Node's own
  * modules, which every start would then compile again.
  */
-import { setFlagsFromString } from "node:v8";
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
 const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Inline more: a call passes through hundreds of small functions, and this saves up to 10 % of
@@ -22,13 +22,32 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Keep optimized code through a quiet spell. The collections of an idle heap would drop the
   // shapes of all short-lived objects, and with them the code of every call.
   ["--memory-reducer-favors-memory", "--no-memory-reducer-favors-memory"],
-  // Count buffers as part of the heap. By default, every 64 MB of new buffers start a full
-  // collection, before a cheap one of the young generation could free them.
-  ["--no-external-memory-accounted-in-global-limit", "--external-memory-accounted-in-global-limit"],
   // Collect the young generation after 32 MB of new buffers instead of 64. The launcher has fixed
   // its size, so this flag changes nothing else.
   ["--scavenger-max-new-space-capacity-mb=32", "--scavenger-max-new-space-capacity-mb=16"],
 ];
+
+const BUFFERS_IN_HEAP = "external-memory-accounted-in-global-limit";
+/** This is a quarter of the memory of the smallest node whose bounds are not scaled down. */
+const BUFFER_BYTES_MAX = 512 * 1024 * 1024;
+let areBuffersInHeap = false;
+
+/**
+ * Chooses when V8 collects buffers. A node calls this every second.
+ *
+ * By default, every 64 MB of new buffers start a full collection, which with large payloads takes
+ * 40 % of the CPU time. As a part of the heap, they may double between two collections instead. A
+ * node affords that only while its buffers take little of its memory.
+ */
+export function tuneBufferCollection(memoryScale: number): void {
+  countBuffersInHeap(getHeapStatistics().external_memory < BUFFER_BYTES_MAX * memoryScale);
+}
+
+function countBuffersInHeap(isCounted: boolean): void {
+  if (isCounted === areBuffersInHeap) return;
+  areBuffersInHeap = isCounted;
+  setFlagsFromString(`--${isCounted ? "" : "no-"}${BUFFERS_IN_HEAP}`);
+}
 
 /** Sets the tuned flags. Call this once the process has loaded the code that it needs. */
 export function tuneV8(): void {
@@ -39,10 +58,13 @@ export function tuneV8(): void {
  * Runs `act` under V8's default flags, then restores the tuned flags. Use it only after `tuneV8`.
  */
 export function withDefaultV8Flags(act: () => void): void {
+  const wereCounted = areBuffersInHeap;
+  countBuffersInHeap(false);
   for (const [usual] of FLAGS) setFlagsFromString(usual);
   try {
     act();
   } finally {
     tuneV8();
+    countBuffersInHeap(wereCounted);
   }
 }

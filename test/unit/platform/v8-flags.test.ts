@@ -11,7 +11,7 @@ const FOLDER = join(import.meta.dirname, "..", "..", "..", "src");
 function tagsOf(code: string, flags: readonly string[] = []): string[] {
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { tuneV8, withDefaultV8Flags }
+    import { tuneBufferCollection, tuneV8, withDefaultV8Flags }
       from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
     const tell = () => console.log(String(cachedDataVersionTag()));
     ${code}`;
@@ -27,7 +27,6 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
     "--no-memory-reducer-favors-memory",
-    "--external-memory-accounted-in-global-limit",
     "--scavenger-max-new-space-capacity-mb=16",
   ];
   const [more] = tagsOf("tell()", tuned);
@@ -36,6 +35,16 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
 
   expect(more).not.toBe(usual);
   expect(later).toEqual([more, usual, more]);
+});
+
+test("buffers may double between collections only while they take little of the memory", () => {
+  const [usual, strict, lenient, ...later] = tagsOf(`
+    tell(); tuneV8(); tell(); tuneBufferCollection(1 / 16); tell();
+    withDefaultV8Flags(tell); tell();
+    globalThis.held = new Uint8Array(40e6); tuneBufferCollection(1 / 16); tell()`);
+
+  expect(lenient).not.toBe(strict);
+  expect(later).toEqual([usual, lenient, strict]);
 });
 
 test("the flags of the launcher leave Node the compiled code of its own modules", () => {
