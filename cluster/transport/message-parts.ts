@@ -59,3 +59,26 @@ export function messageParts(
   write(shared.cutTo(0));
   return fieldParts(tag, [new ByteReader(shared.finishShared()).readBytes(), ...largeFields]);
 }
+
+/** Puts a message together. It joins small parts, since each part costs the stream some work. */
+export class PartsWriter {
+  readonly #small = new ByteWriter();
+  readonly #parts: Uint8Array[] = [];
+
+  writeRaw(parts: Parts): void {
+    for (const part of parts) {
+      if (isLargePayload(part)) this.#parts.push(this.#small.finishShared(), part);
+      else this.#small.writeRaw(part);
+    }
+  }
+
+  writeField(tag: number, content: Parts): void {
+    this.#small.varintField(tag, byteCountOf(content));
+    this.writeRaw(content);
+  }
+
+  finish(): Parts {
+    const last = this.#small.finishShared();
+    return this.#parts.length === 0 ? [last] : [...this.#parts.splice(0), last];
+  }
+}

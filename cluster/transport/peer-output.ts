@@ -2,7 +2,7 @@ import type { Message } from "#raft";
 import { CallClient } from "./call-client.ts";
 import { FrameQueue, type FrameSink, sinkOfParts, writeToSink } from "./frame-queue.ts";
 import type { SharedLinkDependencies } from "./link-environment.ts";
-import { byteCountOf, fieldParts, type Parts, splitParts } from "./message-parts.ts";
+import { byteCountOf, type Parts, PartsWriter, splitParts } from "./message-parts.ts";
 import type { PeerStreams } from "./peer-dialer.ts";
 import {
   CALL_TAGS,
@@ -45,6 +45,7 @@ export class PeerOutput {
   readonly raft: FrameQueue;
   readonly calls: CallClient;
   readonly #deferTurn: (run: () => void) => void;
+  readonly #writer = new PartsWriter();
   /** The Raft stream, if the peer takes calls on it. */
   #shared: FrameSink | undefined;
   #raftBatch: Batch | undefined;
@@ -150,9 +151,13 @@ export class PeerOutput {
   #send(): void {
     const [stream, raft, responses] = [this.#shared, this.#raftBatch, this.#responses];
     this.#raftBatch = this.#responses = undefined;
-    const parts = raft === undefined ? [] : raft.parts.slice();
-    if (responses !== undefined) parts.push(...fieldParts(CALL_TAGS.responses, responses.parts));
-    const requests = this.#writeRequests(parts);
+    const writer = this.#writer;
+    // A message with only Raft's batch needs no copy.
+    const alone = responses === undefined && this.#requests === undefined ? raft : undefined;
+    if (raft !== undefined && alone === undefined) writer.writeRaw(raft.parts);
+    if (responses !== undefined) writer.writeField(CALL_TAGS.responses, responses.parts);
+    const requests = this.#writeRequests();
+    const parts = alone?.parts ?? writer.finish();
     this.#isBusy = true;
     const goOn = (): void => {
       if (this.#shared !== stream) return;
@@ -167,18 +172,18 @@ export class PeerOutput {
   }
 
   /** Writes the next piece of the requests, and returns their batch if that was its last. */
-  #writeRequests(message: Uint8Array[]): Batch | undefined {
+  #writeRequests(): Batch | undefined {
     const batch = this.#requests;
     if (batch === undefined) return undefined;
     const { parts, onWritten } = batch;
     if (byteCountOf(parts) <= PIECE_BYTES) {
       this.#requests = undefined;
-      message.push(...fieldParts(CALL_TAGS.requests, parts));
+      this.#writer.writeField(CALL_TAGS.requests, parts);
       return batch;
     }
     const [piece, rest] = splitParts(parts, PIECE_BYTES);
     this.#requests = { parts: rest, onWritten };
-    message.push(...fieldParts(CALL_TAGS.requestsPart, piece));
+    this.#writer.writeField(CALL_TAGS.requestsPart, piece);
     return undefined;
   }
 }

@@ -125,7 +125,8 @@ export class SingleStream {
     const size = byteCountOf(parts);
     const prefix = allocatePooledBytes(PREFIX_BYTES);
     for (let at = 1; at < PREFIX_BYTES; at++) prefix[at] = size >>> (32 - 8 * at);
-    this.#unsent = [prefix, ...parts];
+    this.#unsent = [prefix];
+    for (const part of parts) if (part.length > 0) this.#unsent.push(part);
     this.#onWritten = onWritten;
     if (this.#isEnded) return;
     this.#fillWindow();
