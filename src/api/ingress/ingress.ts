@@ -7,6 +7,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { ServerError } from "#core/errors/index";
+import { Http2Server } from "#platform/http2-server/http2-server";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import {
   type BoundAddress,
@@ -33,7 +34,6 @@ import { HEALTH_SERVICE } from "./grpc/health.ts";
 import type { ContractSource, DialInService, RouteEnvironment } from "./http/environment.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
 import { Http1Server } from "./http1/http1-server.ts";
-import { Http2Server } from "./http2/http2-server.ts";
 import type { IngressMetrics } from "./ingress-metrics.ts";
 import { LoadBalancerDetector } from "./probe-watch.ts";
 import {

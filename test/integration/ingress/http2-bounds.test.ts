@@ -2,9 +2,9 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 import { createServer } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
-import { Http2Server } from "#api/ingress/http2/http2-server";
 import { type Http2Timeouts, NodeHttp2Server } from "#api/ingress/transport/node-http2-server";
 import { ByteBudget } from "#async/byte-budget";
+import { Http2Server } from "#platform/http2-server/http2-server";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 

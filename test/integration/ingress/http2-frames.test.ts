@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { Http2Server } from "#api/ingress/http2/http2-server";
 import { ByteBudget } from "#async/byte-budget";
 import { FrameParser } from "#http2/frame-parser";
 import { HeaderBlockWriter } from "#http2/header-block-writer";
@@ -14,6 +13,7 @@ import {
   HTTP2_ERROR,
   UINT31_MAX,
 } from "#http2/protocol";
+import { Http2Server } from "#platform/http2-server/http2-server";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { FAKE_CLOCK, LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 import { frameBytes, uint32 } from "../invoker-transport/raw-http2.ts";

@@ -1,4 +1,5 @@
 import { Abandonable } from "#base/abandonable";
+import { BodyCollector, type BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   type IngressResponse,
@@ -6,7 +7,6 @@ import {
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
-import { BodyCollector, type BodyLimits } from "../transport/body-collector.ts";
 import { StreamedResponseWriter } from "./answer-stream.ts";
 import type { RequestHead } from "./request-head.ts";
 

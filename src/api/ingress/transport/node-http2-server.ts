@@ -9,6 +9,9 @@ import {
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { assertPresent } from "#base/assert";
+import { http2ContentLengthOf } from "#platform/http2-server/announced-length";
+import { expectsContinue, normalizeHeaderFields } from "#platform/http2-server/request-fields";
+import { BodyCollector, type BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import {
@@ -25,9 +28,6 @@ import {
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import { type StreamedResponse, sendResponseParts } from "#platform/listener/streamed-response";
-import { http2ContentLengthOf } from "./announced-length.ts";
-import { BodyCollector, type BodyLimits } from "./body-collector.ts";
-import { expectsContinue, normalizeHeaderFields } from "./request-fields.ts";
 
 /** Bytes that a client may send on one stream before it has to wait for the window. */
 const STREAM_WINDOW_BYTES = 1_048_576;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { requestHeadDecoder } from "#api/ingress/http2/request-head";
 import { HeaderBlockWriter } from "#http2/header-block-writer";
+import { requestHeadDecoder } from "#platform/http2-server/request-head";
 
 const METHOD_POST = 3;
 const SCHEME_HTTP = 6;

@@ -1,6 +1,6 @@
 import type { ByteBudget } from "#async/byte-budget";
 import { ByteGatherer } from "#base/byte-gatherer";
-import { BodyError, type BodyErrorReason } from "#platform/listener/server-exchange";
+import { BodyError, type BodyErrorReason } from "./server-exchange.ts";
 
 export interface BodyLimits {
   /** Largest request body; a larger one is refused while it is read. */

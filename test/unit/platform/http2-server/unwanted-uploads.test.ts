@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PendingUploadResets } from "#api/ingress/http2/unwanted-uploads";
+import { PendingUploadResets } from "#platform/http2-server/unwanted-uploads";
 
 test("an upload is reset a while after its response, unless the client has ended it", () => {
   const uploads = new PendingUploadResets();

@@ -6,7 +6,7 @@ import {
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
 } from "#http2/head-decoder";
-import { normalizeHeaderFields } from "../transport/request-fields.ts";
+import { normalizeHeaderFields } from "./request-fields.ts";
 
 /**
  * A decoded header block: the head of a request, or trailers. Requests with equal blocks share one

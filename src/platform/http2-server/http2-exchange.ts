@@ -1,6 +1,7 @@
 import { Abandonable } from "#base/abandonable";
 import type { BufferedFramePosition } from "#http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#http2/protocol";
+import { BodyCollector } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   EMPTY_BODY,
@@ -12,10 +13,9 @@ import {
   type StreamedResponse,
   sendResponseParts,
 } from "#platform/listener/streamed-response";
-import { http2ContentLengthOf } from "../transport/announced-length.ts";
-import { BodyCollector } from "../transport/body-collector.ts";
-import { expectsContinue } from "../transport/request-fields.ts";
+import { http2ContentLengthOf } from "./announced-length.ts";
 import type { Http2Connection } from "./http2-connection.ts";
+import { expectsContinue } from "./request-fields.ts";
 import type { RequestHead } from "./request-head.ts";
 
 /** Bytes that a client may send on one stream before it has to wait for the window. */

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Http2Server } from "#api/ingress/http2/http2-server";
 import { ByteBudget } from "#async/byte-budget";
 import { CONNECTION_PREFACE, encodeSettings, FLAG, FRAME, goawayPayload } from "#http2/protocol";
+import { Http2Server } from "#platform/http2-server/http2-server";
 import { frameBytes } from "../../../../integration/invoker-transport/raw-http2.ts";
 import { FAKE_CLOCK, LOCAL_CLIENT } from "../support.ts";
 

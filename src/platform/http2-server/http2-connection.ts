@@ -38,14 +38,14 @@ import {
 import { ReceiveWindow } from "#http2/receive-window";
 import { SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
 import { WaitingSenders } from "#http2/waiting-senders";
+import type { BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
+import type { DateHeader } from "#platform/listener/date-header";
 import {
   EMPTY_BODY,
   type ExchangeHandler,
   type IngressResponse,
 } from "#platform/listener/server-exchange";
-import type { BodyLimits } from "../transport/body-collector.ts";
-import type { DateHeader } from "../transport/date-header.ts";
 import { ClosedStreams, type StreamEndReason } from "./closed-streams.ts";
 import { GracefulClose, type GracefulCloseOwner } from "./graceful-close.ts";
 import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ClosedStreams } from "#api/ingress/http2/closed-streams";
+import { ClosedStreams } from "#platform/http2-server/closed-streams";
 
 test("how the latest streams ended is known, and which were skipped", () => {
   const closed = new ClosedStreams();

@@ -1,5 +1,4 @@
 /** Header fields of requests over HTTP/2: names in lower case, alternating with values. */
-import { findHeader } from "#runtime/submit/header-fields";
 
 /** Normalises the fields to their HTTP/1.1 form: trims the values, and joins the cookies. */
 export function normalizeHeaderFields(fields: readonly string[]): string[] {
@@ -34,5 +33,8 @@ function isSpace(code: number): boolean {
 
 /** True if the client waits for `100 Continue` before it sends the body. */
 export function expectsContinue(headers: readonly string[]): boolean {
-  return findHeader(headers, "expect")?.toLowerCase() === "100-continue";
+  for (let i = 0; i < headers.length; i += 2) {
+    if (headers[i] === "expect") return headers[i + 1]?.toLowerCase() === "100-continue";
+  }
+  return false;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { BodyCollector } from "#api/ingress/transport/body-collector";
 import { ByteBudget } from "#async/byte-budget";
+import { BodyCollector } from "#platform/listener/body-collector";
 import { BodyError } from "#platform/listener/server-exchange";
 
 function collectors(bytesMax: number) {

@@ -1,12 +1,12 @@
 import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import type { Clock } from "#base/clock";
+import type { BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionServer } from "#platform/listener/connection-server";
+import { DateHeader } from "#platform/listener/date-header";
 import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
-import type { BodyLimits } from "../transport/body-collector.ts";
-import { DateHeader } from "../transport/date-header.ts";
 import { Http2Connection, type Http2Host, type Http2Timeouts } from "./http2-connection.ts";
 import { ResponseHeaderEncoder } from "./response-fields.ts";
 
