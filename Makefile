@@ -273,6 +273,7 @@ ui: setup test/product/console/run.ts ## open every page of the console in Chrom
 bench: setup $(ORACLE) test/bench/run.ts ## the original server and Stet in alternating rounds on this machine
 objects-bench: setup test/bench/objects/run.ts ## lists and expiry beside a million objects, and what they add to a write
 streams-bench: setup test/bench/streams/run.ts ## delay and CPU time of a token, with 5,000 readers and with 5,000 streams
+serve-bench: setup test/bench/serve/run.ts ## CPU time of a handler behind the library's serve, beside restate.serve
 
 ##@ Tidy: format, types and layout
 

@@ -60,6 +60,14 @@ export class ByteGatherer {
     return bytes;
   }
 
+  /** Like `take`, but returns the bytes in pieces, which saves the copy. */
+  takeParts(): readonly Uint8Array[] {
+    this.#endBlock();
+    const parts = this.#parts;
+    this.clear();
+    return parts;
+  }
+
   clear(): void {
     this.#parts = [];
     this.#block = undefined;

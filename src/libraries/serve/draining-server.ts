@@ -1,25 +1,18 @@
-/** The HTTP/2 server behind `serve`. It names its worker in responses, and can drain. */
+/** The listener behind `serve`. It passes connections to an HTTP/2 server, and can drain. */
 import { once } from "node:events";
-import {
-  constants,
-  createServer,
-  type Http2ServerRequest,
-  Http2ServerResponse,
-  type Http2Session,
-} from "node:http2";
 import { type AddressInfo, createServer as createListener, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { CONNECTION_PREFACE } from "#http2/protocol";
+import { NodeTransport } from "./node-transport.ts";
+import { OwnTransport } from "./own-transport.ts";
 import type { WorkerSettings } from "./settings.ts";
-
-type RequestHandler = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
+import type { RequestHandler, WorkerTransport } from "./worker-transport.ts";
 
 /** Each node may open 64 connections at once. The system lowers this to its own maximum. */
 const BACKLOG = 4_096;
 /** A drain without open calls waits this long for peers that do not close their connections. */
 const LINGER_MS = 1_000;
 const POLL_MS = 10;
-/** Every HTTP/2 connection begins with this. */
-const PREFACE = "PRI ";
 const HTTP1_REFUSAL =
   "HTTP/1.1 505 HTTP Version Not Supported\r\n" +
   "content-type: text/plain\r\nconnection: close\r\n\r\n" +
@@ -29,35 +22,26 @@ const HTTP1_REFUSAL =
 export class DrainingServer {
   readonly #settings: WorkerSettings;
   // This listener is separate, because the `close` of an HTTP/2 server differs between versions.
-  readonly #listener = createListener();
+  readonly #listener = createListener({ noDelay: true });
   readonly #sockets = new Set<Socket>();
-  readonly #sessions = new Set<Http2Session>();
-  readonly #requests = new Set<Http2ServerRequest>();
-  /** Each of these passes a connection that has sent nothing yet to the HTTP/2 server. */
+  readonly #transport: WorkerTransport;
+  /** Each of these passes a connection that has sent no preface yet to the HTTP/2 server. */
   readonly #undecided = new Map<Socket, () => void>();
 
   constructor(handler: RequestHandler, settings: WorkerSettings) {
     this.#settings = settings;
-    const options = { Http2ServerResponse: responseOf(settings.name) };
-    const server = createServer(options, (request, response) => {
-      this.#requests.add(request);
-      request.stream.on("close", () => this.#requests.delete(request));
-      handler(request, response);
-    });
-    server.on("session", (session) => {
-      this.#sessions.add(session);
-      session.on("close", () => this.#sessions.delete(session));
-    });
+    const Transport = settings.transport === "own" ? OwnTransport : NodeTransport;
+    this.#transport = new Transport(handler, settings.name);
     this.#listener.on("connection", (socket) => {
       this.#sockets.add(socket);
       socket.on("close", () => this.#sockets.delete(socket));
-      this.#whenHttp2(socket, () => server.emit("connection", socket));
+      this.#readPreface(socket);
     });
   }
 
   /** Each open call as its handler and its invocation, such as `Greeter/greet inv_…`. */
   get openCalls(): string[] {
-    return Array.from(this.#requests, ({ url, headers }) =>
+    return Array.from(this.#transport.requests.values(), ({ url, headers }) =>
       `${url.replace(/^.*\/invoke\//, "")} ${headers["x-restate-invocation-id"] ?? ""}`.trim(),
     );
   }
@@ -83,13 +67,11 @@ export class DrainingServer {
     const giveUpAtMs = performance.now() + this.#settings.shutdownTimeoutMs;
     this.#listener.close();
     for (const accept of this.#undecided.values()) accept();
-    // The GOAWAY names the last stream, so nodes resend the requests that are on their way. If it
-    // admitted them, they would be lost: Node.js stops reading an idle connection after a GOAWAY.
-    for (const session of this.#sessions) session.close();
+    this.#transport.refuseRequests();
     let busyAtMs = performance.now();
     while (this.#sockets.size > 0) {
       const nowMs = performance.now();
-      if (this.#requests.size > 0) busyAtMs = nowMs;
+      if (this.#transport.requests.size > 0) busyAtMs = nowMs;
       if (nowMs >= Math.min(giveUpAtMs, busyAtMs + LINGER_MS)) break;
       await sleep(POLL_MS);
     }
@@ -99,33 +81,26 @@ export class DrainingServer {
   }
 
   /** Tells a client of HTTP/1.1 what to do, since it would take HTTP/2's frames for garbage. */
-  #whenHttp2(socket: Socket, passOn: () => void): void {
-    const forget = () => this.#undecided.delete(socket);
+  #readPreface(socket: Socket): void {
+    let first = Buffer.alloc(0);
+    const forget = () => {
+      this.#undecided.delete(socket);
+      socket.off("data", decide);
+    };
     const accept = () => {
       forget();
-      socket.off("data", decide).pause();
-      passOn();
+      this.#transport.accept(socket, first);
     };
-    const decide = (first: Buffer) => {
-      if (PREFACE.startsWith(first.toString("latin1", 0, PREFACE.length))) {
-        socket.pause().unshift(first);
-        accept();
-      } else {
+    const decide = (bytes: Buffer) => {
+      first = Buffer.concat([first, bytes]);
+      const start = first.toString("latin1", 0, CONNECTION_PREFACE.length);
+      if (!CONNECTION_PREFACE.startsWith(start)) {
         forget();
         socket.setTimeout(LINGER_MS, () => socket.destroy()).end(HTTP1_REFUSAL);
-      }
+        socket.resume();
+      } else if (start.length === CONNECTION_PREFACE.length) accept();
     };
     this.#undecided.set(socket, accept);
-    socket.once("data", decide).on("close", forget).on("error", forget);
+    socket.on("data", decide).on("close", forget).on("error", forget);
   }
-}
-
-/** Returns a class of responses that name the worker, unless they refuse a signature. */
-function responseOf(name: string): typeof Http2ServerResponse {
-  return class extends Http2ServerResponse {
-    override writeHead(status: number, ...rest: never[]): this {
-      if (status !== constants.HTTP_STATUS_UNAUTHORIZED) this.setHeader("stet-worker", name);
-      return super.writeHead(status, ...rest);
-    }
-  } as typeof Http2ServerResponse;
 }

@@ -1,5 +1,6 @@
 import { createEndpointHandler, type NodeEndpointOptions } from "@restatedev/restate-sdk";
 import { DrainingServer } from "./draining-server.ts";
+import { findFallbackReason } from "./fallback.ts";
 import { listWarnings, readSettings, type WorkerOptions } from "./settings.ts";
 import { report, stopOnSignal } from "./signals.ts";
 
@@ -32,7 +33,10 @@ export async function serve(options: ServeOptions): Promise<Worker> {
   const settings = readSettings(options, process.env);
   const { identityKeys, name, shutdownTimeoutMs } = settings;
   const handler = createEndpointHandler({ ...options, identityKeys } as NodeEndpointOptions);
-  const server = new DrainingServer(handler, settings);
+  const fallbackReason =
+    settings.transport === "own" ? await findFallbackReason(handler, process.versions) : undefined;
+  const transport = fallbackReason === undefined ? settings.transport : "node";
+  const server = new DrainingServer(handler, { ...settings, transport });
   const { address: host, family, port } = await server.listen();
   const address = `http://${family === "IPv6" ? `[${host}]` : host}:${port}`;
 
@@ -44,6 +48,7 @@ export async function serve(options: ServeOptions): Promise<Worker> {
   const stoppable = { shutdownTimeoutMs, openCalls: () => server.openCalls, close };
   const forget = options.handleSignals === false ? undefined : stopOnSignal(stoppable);
   for (const warning of listWarnings(settings, process.env)) report(warning);
+  if (fallbackReason !== undefined) report(`Serving with node:http2, since ${fallbackReason}`);
   report(`Worker ${name} listens on ${address}`);
   return { address, close };
 }

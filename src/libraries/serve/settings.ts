@@ -13,6 +13,12 @@ export interface WorkerOptions {
   readonly workerName?: string;
   /** How long a stop waits for running calls. The default is 20 s; a number is milliseconds. */
   readonly shutdownTimeout?: Duration | number;
+  /**
+   * With "node", `node:http2` serves instead of Stet's HTTP/2 server, which needs less CPU time.
+   * The default is the variable `WORKER_TRANSPORT`, or "own". Bun, Deno and other versions of the
+   * SDK always get "node".
+   */
+  readonly transport?: "own" | "node";
 }
 
 export interface WorkerSettings {
@@ -21,6 +27,7 @@ export interface WorkerSettings {
   readonly identityKeys: string[] | undefined;
   readonly name: string;
   readonly shutdownTimeoutMs: number;
+  readonly transport: "own" | "node";
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -40,7 +47,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 
 /** @throws TypeError that names the option or the variable with a wrong value */
 export function readSettings(options: WorkerOptions, environment: Environment): WorkerSettings {
-  const { PORT, BIND_IP, REQUEST_IDENTITY_KEYS } = environment;
+  const { PORT, BIND_IP, REQUEST_IDENTITY_KEYS, WORKER_TRANSPORT } = environment;
   const refuse = (option: keyof WorkerOptions, variable: string, remedy: string) =>
     new TypeError(`${options[option] === undefined ? variable : option} must be ${remedy}`);
 
@@ -67,7 +74,11 @@ export function readSettings(options: WorkerOptions, environment: Environment): 
   if (!Number.isFinite(shutdownTimeoutMs) || shutdownTimeoutMs < 0) {
     throw new TypeError("shutdownTimeout must be a duration, such as { minutes: 5 }");
   }
-  return { port: Number(port), host, identityKeys: keys, name, shutdownTimeoutMs };
+  const transport = options.transport ?? WORKER_TRANSPORT ?? "own";
+  if (transport !== "own" && transport !== "node") {
+    throw refuse("transport", "WORKER_TRANSPORT", `"own" or "node", not "${transport}"`);
+  }
+  return { port: Number(port), host, identityKeys: keys, name, shutdownTimeoutMs, transport };
 }
 
 /** Returns what would go wrong in production. */

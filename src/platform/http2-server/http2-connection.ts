@@ -41,14 +41,11 @@ import { WaitingSenders } from "#http2/waiting-senders";
 import type { BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { DateHeader } from "#platform/listener/date-header";
-import {
-  EMPTY_BODY,
-  type ExchangeHandler,
-  type IngressResponse,
-} from "#platform/listener/server-exchange";
+import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
 import { ClosedStreams, type StreamEndReason } from "./closed-streams.ts";
 import { GracefulClose, type GracefulCloseOwner } from "./graceful-close.ts";
 import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";
+import type { Http2Timeouts } from "./http2-timeouts.ts";
 import { type RequestHead, requestHeadDecoder } from "./request-head.ts";
 import type { ResponseHeaderEncoder } from "./response-fields.ts";
 import { PendingUploadResets } from "./unwanted-uploads.ts";
@@ -68,31 +65,14 @@ const IDLE_FRAMES_MAX = 20_000;
 const FRAMES_PER_ANSWER = 8;
 const FRAMES_PER_DATA_FRAME = 4;
 /**
- * A dummy round-trip measurement for the code that tunes receive windows. The ingress needs no
+ * A dummy round-trip measurement for the code that tunes receive windows. This server needs no
  * tuning, since its windows are large enough even for distant clients.
  */
 const NO_PATH = { heardAtMs: 0, roundTripMs: 0 };
 const PING_BYTES = 8;
-/** After this idle time, a client is assumed to have read its last response. */
-const READING_MS = 5_000;
-
-/** Timeouts for waits on the client, in milliseconds. */
-export interface Http2Timeouts {
-  /** A connection without streams is closed gracefully after this time. */
-  readonly idleMs: number;
-  /** A request whose body stops arriving for this long gets a 408. */
-  readonly bodyMs: number;
-  /** A stream is reset if the client reads none of its response for this long. */
-  readonly drainMs: number;
-  /**
-   * A shorter timeout that replaces `drainMs` while the memory budget for unread responses is
-   * running low.
-   */
-  readonly stallMs: number;
-}
 
 export interface Http2Host {
-  readonly onExchange: ExchangeHandler;
+  readonly onExchange: (exchange: Http2Exchange) => void;
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly fields: ResponseHeaderEncoder;
@@ -110,7 +90,8 @@ export interface Http2Host {
 export class Http2Connection
   implements FrameEvents<RequestHead>, SocketWriterOwner, GracefulCloseOwner
 {
-  readonly connectionInfo: ConnectionInfo;
+  /** This is undefined in a worker, which has none of a node's ports. */
+  readonly connectionInfo: ConnectionInfo | undefined;
   readonly #host: Http2Host;
   readonly #socket: Socket;
   readonly #receiver: FrameReceiver<RequestHead>;
@@ -124,6 +105,8 @@ export class Http2Connection
   #state: "open" | "draining" | "closed" = "open";
   /** Streams whose heads are parsed, but which have not yet been passed to a route. */
   #arrived: Http2Exchange[] = [];
+  /** These bytes of the socket are being parsed. Nothing reuses their memory. */
+  #received: Buffer | undefined;
   readonly #waiting = new WaitingSenders();
   #lastStreamId = 0;
   /**
@@ -147,7 +130,7 @@ export class Http2Connection
   #sentBytes = 0;
   #stuckSinceMs: number;
 
-  constructor(socket: Socket, connectionInfo: ConnectionInfo, host: Http2Host) {
+  constructor(socket: Socket, connectionInfo: ConnectionInfo | undefined, host: Http2Host) {
     this.#socket = socket;
     this.connectionInfo = connectionInfo;
     this.#host = host;
@@ -202,12 +185,14 @@ export class Http2Connection
   /** Parses received bytes, and dispatches the requests in them. */
   receive(bytes: Buffer): void {
     if (this.#state === "closed") return;
+    this.#received = bytes;
     try {
       this.#parser.push(bytes, bytes.length);
     } catch (error) {
       if (!(error instanceof ConnectionFault)) throw error;
       this.#close(error.http2Code);
     }
+    this.#received = undefined;
     const arrived = this.#arrived;
     if (arrived.length === 0) return;
     this.#arrived = [];
@@ -285,6 +270,15 @@ export class Http2Connection
   }
 
   // --- for exchanges ----------------------------------------------------------------------------
+
+  /**
+   * Returns a DATA frame's payload for use after the call. It copies a short one, which would pin
+   * a whole read, and one that the parser has joined from two reads in its own buffer.
+   */
+  keep(chunk: Buffer): Buffer {
+    const isFull = chunk.length === FRAME_PAYLOAD_BYTES_MAX;
+    return isFull && chunk.buffer === this.#received?.buffer ? chunk : Buffer.from(chunk);
+  }
 
   /** @throws InvalidHeadError if a header cannot be sent; the stream is reset then */
   sendHead(
@@ -572,7 +566,7 @@ export class Http2Connection
     const idleMs = this.nowMs() - (this.idleSinceMs ?? Number.POSITIVE_INFINITY);
     // Close a long-idle connection without waiting for the client's own close: many clients notice
     // the close only at their next request.
-    this.#isAllRead = !isFault && idleMs > READING_MS;
+    this.#isAllRead = !isFault && idleMs > this.#host.waits.readingMs;
     this.#sendGoaway(http2Code);
     this.#finish();
     // On a clean close, allow `drainMs` for the last responses to reach a client that reads slowly.

@@ -38,9 +38,11 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
    * on it.
    */
   readonly lastFrame: BufferedFramePosition = { block: undefined, offset: 0, epoch: -1 };
+  readonly head: RequestHead;
+  /** This is called once when the stream closes, however it ended. */
+  onClosed: (() => void) | undefined;
 
   readonly #owner: Http2Connection;
-  readonly #head: RequestHead;
   readonly #body: BodyCollector;
   #isAnswered = false;
   #isOver = false;
@@ -74,29 +76,31 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     this.#owner = owner;
     this.id = start.id;
     this.sendWindow = start.sendWindow;
-    this.#head = start.head;
+    this.head = start.head;
     this.#body = new BodyCollector(owner.bodies);
     this.#movedAtMs = owner.nowMs();
   }
 
   get method(): string {
-    return this.#head.method;
+    return this.head.method;
   }
 
   get target(): string {
-    return this.#head.target;
+    return this.head.target;
   }
 
   get headers(): readonly string[] {
-    return this.#head.headers;
+    return this.head.headers;
   }
 
   get contentLength(): number | undefined {
-    return this.#head.contentLength;
+    return this.head.contentLength;
   }
 
   get connection(): ConnectionInfo {
-    return this.#owner.connectionInfo;
+    const { connectionInfo } = this.#owner;
+    if (connectionInfo === undefined) throw new Error("No port of a node has this connection");
+    return connectionInfo;
   }
 
   /** True once the stream is closed in both directions. */
@@ -160,7 +164,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     }
     if (chunk.length > 0) {
       this.#movedAtMs = this.#owner.nowMs();
-      this.#body.add(Buffer.from(chunk));
+      this.#body.add(this.#isReadInParts ? this.#owner.keep(chunk) : Buffer.from(chunk));
     }
     if (!this.#isReadInParts) this.#returnWindow();
   }
@@ -213,6 +217,20 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   }
 
   /**
+   * Sends the head of a response whose parts the caller pushes with `send`, one at a time. Returns
+   * whether the response may have a body.
+   */
+  beginResponse(status: number, headers: readonly string[]): boolean {
+    if (!this.#isAnswered && !this.#isOver) this.#begin({ status, headers }, undefined);
+    return this.#mayHaveBody(status);
+  }
+
+  /** Ends the response of `beginResponse`. Its last part must have been sent. */
+  endResponse(): void {
+    if (!this.#isOver) this.#end();
+  }
+
+  /**
    * Sends a part. If flow control holds it back, returns a promise that resolves when it is sent or
    * the client has gone.
    */
@@ -254,6 +272,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     this.#client?.abort();
     this.#onDrain?.();
     if (!this.#isAnswered) this.abandon();
+    this.onClosed?.();
   }
 
   /**

@@ -6,30 +6,20 @@ import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import { DateHeader } from "#platform/listener/date-header";
 import type { IdleConnection } from "#platform/listener/idle-connection";
-import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
-import { Http2Connection, type Http2Host, type Http2Timeouts } from "./http2-connection.ts";
+import type { IngressResponse } from "#platform/listener/server-exchange";
+import { Http2Connection, type Http2Host } from "./http2-connection.ts";
+import { DEFAULT_TIMEOUTS, type Http2Timeouts } from "./http2-timeouts.ts";
 import { ResponseHeaderEncoder } from "./response-fields.ts";
 
 export interface Http2ServerOptions {
-  readonly onExchange: ExchangeHandler;
+  readonly onExchange: Http2Host["onExchange"];
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
   readonly concurrentStreamsMax: number;
-  readonly clock: Clock;
+  readonly clock: Pick<Clock, "nowMs">;
   readonly waits?: Partial<Http2Timeouts>;
 }
 
-/**
- * The default timeouts, which match those of `Http1Server`.
- *
- * The idle timeout is long, because closing an idle connection races with the next request on it.
- */
-const DEFAULT_TIMEOUTS: Http2Timeouts = {
-  idleMs: 3_600_000,
-  bodyMs: 60_000,
-  drainMs: 300_000,
-  stallMs: 10_000,
-};
 const SWEEP_INTERVAL_MS = 1_000;
 
 /** HTTP/2 with prior knowledge on plain sockets. */
@@ -63,7 +53,7 @@ export class Http2Server implements ConnectionServer {
     });
   }
 
-  accept(socket: Socket, first: Buffer, connectionInfo: ConnectionInfo): void {
+  accept(socket: Socket, first: Buffer, connectionInfo: ConnectionInfo | undefined): void {
     const connection = new Http2Connection(socket, connectionInfo, this.#host);
     this.#connections.add(connection);
     this.#sweeper ??= this.#startSweeper();
@@ -80,6 +70,11 @@ export class Http2Server implements ConnectionServer {
   drain(): void {
     this.#isDraining = true;
     for (const connection of this.#connections) connection.drain();
+  }
+
+  /** Sends the final GOAWAY on all connections now, whereas `drain` may wait for a response. */
+  refuseStreams(): void {
+    for (const connection of this.#connections) connection.refuseStreams();
   }
 
   abandon(response: IngressResponse): void {

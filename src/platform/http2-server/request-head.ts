@@ -16,6 +16,8 @@ export interface RequestHead {
   /** Empty for trailers. */
   readonly method: string;
   readonly target: string;
+  readonly scheme: string;
+  readonly authority: string | undefined;
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
   readonly contentLength: number | undefined;
@@ -48,12 +50,15 @@ function toHead(pairs: readonly string[] | undefined): RequestHead {
   if (fault !== undefined) return { ...EMPTY, fault };
   const length = lengthOf(headers);
   if (typeof length === "string") return { ...EMPTY, fault: length };
-  return { ...EMPTY, method: pseudo.method, target: pseudo.path, headers, contentLength: length };
+  const { method, path: target, scheme, authority } = pseudo;
+  return { ...EMPTY, method, target, scheme, authority, headers, contentLength: length };
 }
 
 const EMPTY: RequestHead = {
   method: "",
   target: "",
+  scheme: "",
+  authority: undefined,
   headers: [],
   contentLength: undefined,
   isTooLarge: false,

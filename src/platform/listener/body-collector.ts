@@ -107,9 +107,10 @@ export class BodyCollector {
   async *#takeParts(onTaken: () => void): AsyncGenerator<Uint8Array> {
     for (;;) {
       if (this.#gathered.byteCount > 0) {
-        const part = this.#take();
+        this.#limits.budget.release(this.#gathered.byteCount);
+        const parts = this.#gathered.takeParts();
         onTaken();
-        yield part;
+        for (const part of parts) yield part;
       } else if (this.#complete) {
         return;
       } else if (this.#failure !== undefined) {

@@ -4,11 +4,11 @@ const SECOND_MS = 1_000;
 
 /** Text of the `date` header, built once per second. */
 export class DateHeader {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, "nowMs">;
   #second = -1;
   #text = "";
 
-  constructor(clock: Clock) {
+  constructor(clock: Pick<Clock, "nowMs">) {
     this.#clock = clock;
   }
 
