@@ -1,5 +1,5 @@
 /**
- * Everything that the library uses of the SDK's private parts. The SDK waits for each promise in a
+ * Everything that this folder uses of the SDK's private parts. The SDK waits for each promise in a
  * loop of its own, and two of those fail side by side. So `takeOver` replaces that method on one
  * context, and shows its journal's writes to the caller. No other file may do either.
  */

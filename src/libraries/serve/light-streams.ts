@@ -4,6 +4,7 @@
  */
 import type { Http2Exchange } from "#platform/http2-server/http2-exchange";
 import type { RequestHead } from "#platform/http2-server/request-head";
+import { freeCore, type SdkCore } from "./sdk-cores.ts";
 import { namesWorker, WORKER_HEADER } from "./worker-transport.ts";
 
 type Callback = (error?: Error) => void;
@@ -39,6 +40,8 @@ export class LightRequest {
 }
 
 export class LightResponse {
+  /** The end of the response frees this core of its attempt. */
+  core: SdkCore | undefined;
   readonly #exchange: Http2Exchange;
   readonly #workerName: string;
   #mayHaveBody = false;
@@ -77,6 +80,7 @@ export class LightResponse {
     if (this.#queued !== undefined) this.#queued.push(() => this.end(callback));
     else {
       this.#exchange.endResponse();
+      if (this.core !== undefined) freeCore(this.core);
       callback();
     }
   }

@@ -3,6 +3,7 @@ import { ByteBudget } from "#async/byte-budget";
 import { ChurningMap } from "#base/churning-map";
 import { Http2Server } from "#platform/http2-server/http2-server";
 import { LightRequest, LightResponse } from "./light-streams.ts";
+import { coreCreatedBy } from "./sdk-cores.ts";
 import type { RequestHandler, WorkerTransport } from "./worker-transport.ts";
 
 /** This is high because a proxy may put all calls on one connection, and calls await each other. */
@@ -26,12 +27,13 @@ export class OwnTransport implements WorkerTransport {
       onExchange: (exchange) => {
         const request = new LightRequest(exchange);
         const key = this.#nextKey++;
-this.requests.set(key, request);
+        this.requests.set(key, request);
         exchange.onClosed = () => {
           this.requests.delete(key);
           request.emitClose();
         };
-        handler(request as never, new LightResponse(exchange, workerName) as never);
+        const response = new LightResponse(exchange, workerName);
+        response.core = coreCreatedBy(() => handler(request as never, response as never));
       },
       bodies: { requestBytesMax: ANY_BYTES, budget: new ByteBudget(ANY_BYTES) },
       answers: new ByteBudget(ANY_BYTES),

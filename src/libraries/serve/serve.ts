@@ -1,6 +1,7 @@
 import { createEndpointHandler, type NodeEndpointOptions } from "@restatedev/restate-sdk";
 import { DrainingServer } from "./draining-server.ts";
 import { findFallbackReason } from "./fallback.ts";
+import { watchCores } from "./sdk-cores.ts";
 import { listWarnings, readSettings, type WorkerOptions } from "./settings.ts";
 import { report, stopOnSignal } from "./signals.ts";
 
@@ -36,6 +37,7 @@ export async function serve(options: ServeOptions): Promise<Worker> {
   const fallbackReason =
     settings.transport === "own" ? await findFallbackReason(handler, process.versions) : undefined;
   const transport = fallbackReason === undefined ? settings.transport : "node";
+  if (transport === "own") await watchCores();
   const server = new DrainingServer(handler, { ...settings, transport });
   const { address: host, family, port } = await server.listen();
   const address = `http://${family === "IPv6" ? `[${host}]` : host}:${port}`;

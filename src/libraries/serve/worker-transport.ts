@@ -8,7 +8,9 @@ export type RequestHandler = (request: Http2ServerRequest, response: Http2Server
 export interface WorkerTransport {
   /** These requests have an open stream. */
   readonly requests: {
- readonly size: number; values(): Iterable<Pick<Http2ServerRequest, "url" | "headers">> };
+    readonly size: number;
+    values(): Iterable<Pick<Http2ServerRequest, "url" | "headers">>;
+  };
   /**
    * Serves a connection from which `first` has been read. Those bytes hold the whole preface,
    * unless `refuseRequests` follows at once.

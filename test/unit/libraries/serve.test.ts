@@ -1,7 +1,9 @@
 import { once } from "node:events";
 import { connect } from "node:net";
+import { createEndpointHandler } from "@restatedev/restate-sdk";
 import { expect, test } from "vitest";
 import { DrainingServer } from "#libraries/serve/draining-server";
+import { findFallbackReason } from "#libraries/serve/fallback";
 import { listWarnings, readSettings, type WorkerOptions } from "#libraries/serve/settings";
 
 const KEY = `publickeyv1_${"7".repeat(44)}`;
@@ -24,6 +26,7 @@ test("options win over variables, and those over the defaults", () => {
 test.each([
   ...["", "http", "80.5", "65536", "tcp://10.0.0.1:80"].map((value) => ["PORT", value]),
   ["BIND_IP", ""],
+  ["WORKER_TRANSPORT", ""],
   ...["", " ", `${KEY},`, "publickeyv1_", "secret"].map((value) => [
     "REQUEST_IDENTITY_KEYS",
     value,
@@ -35,6 +38,7 @@ test.each([
 test.each([
   ["identityKeys", []],
   ["identityKeys", [undefined]],
+  ["transport", "http1"],
   ["workerName", ""],
   ["workerName", "ü"],
   ["workerName", "w".repeat(101)],
@@ -71,17 +75,34 @@ test("it tells a second server on its port, and a client of HTTP/1.1, what to do
   }
 });
 
-test("a drain does not wait for the mute connection that stet dev holds", async () => {
-  const server = new DrainingServer(() => {}, readSettings({ port: 0 }, {}));
-  const { port } = await server.listen();
-  const mute = connect(port, "127.0.0.1");
-  const received = mute.toArray();
-  await once(mute, "connect");
-  // The server accepts connections in their order.
-  await fetch(`http://127.0.0.1:${port}`);
+test.each(["own", "node"])(
+  "a drain does not wait for the mute connection that stet dev holds: %s",
+  async (transport) => {
+    const server = new DrainingServer(
+      () => {},
+      readSettings({ port: 0 }, { WORKER_TRANSPORT: transport }),
+    );
+    const { port } = await server.listen();
+    const mute = connect(port, "127.0.0.1");
+    const received = mute.toArray();
+    await once(mute, "connect");
+    // The server accepts connections in their order.
+    await fetch(`http://127.0.0.1:${port}`);
 
-  await server.drain();
+    await server.drain();
 
-  // Only a connection that the end of the wait destroys gets no frames.
-  expect(await received).not.toEqual([]);
+    // Only a connection that the end of the wait destroys gets no frames.
+    expect(await received).not.toEqual([]);
+  },
+);
+
+test("our HTTP/2 server is only for Node.js and the SDK that we install", async () => {
+  const handler = createEndpointHandler({ services: [], logger: () => {} });
+  const later = { "x-restate-server": "restate-sdk-typescript/9.0.0" };
+
+  expect(await findFallbackReason(handler, process.versions)).toBeUndefined();
+  expect(await findFallbackReason(handler, { bun: "1" })).toContain("not Node.js");
+  expect(await findFallbackReason(handler, { deno: "2" })).toContain("not Node.js");
+  expect(await findFallbackReason((_, it) => it.writeHead(200, later).end(), {})).toContain("SDK");
+  expect(await findFallbackReason((it) => it.stream.close(), {})).toContain("SDK");
 });

@@ -30,6 +30,13 @@ const MAY_CONTAIN = [
   ...["page", "client", "handlers", "serve", "test-client"].map((name) => `src/libraries/${name}/`),
   ...["src/core/model/", "cluster/base/", "cluster/async/"],
 ];
+/** Only `serve.js` has the HTTP/2 server. */
+const HTTP2_SERVER = [
+  ...["cluster/http2/", "src/platform/http2-server/"],
+  ...["body-collector", "date-header", "server-exchange", "streamed-response"].map(
+    (name) => `src/platform/listener/${name}.ts`,
+  ),
+];
 
 const STRICT = [
   ...["--strict", "--skipDefaultLibCheck", "--declaration", "--target", "es2023"],
@@ -101,7 +108,8 @@ function checkModules(folder: string): void {
       ([, path = ""]) => path,
     );
     if (sources.length === 0) throw new Error(`${name} does not name its sources`);
-    const foreign = sources.filter((path) => !MAY_CONTAIN.some((part) => path.startsWith(part)));
+    const allowed = name === "serve.js" ? [...MAY_CONTAIN, ...HTTP2_SERVER] : MAY_CONTAIN;
+    const foreign = sources.filter((path) => !allowed.some((part) => path.startsWith(part)));
     if (foreign.length > 0) throw new Error(`${name} contains ${foreign.join(", ")}`);
     if (name === "page.js" && /^import /m.test(code)) throw new Error("page.js imports something");
   }
