@@ -16,6 +16,7 @@ const handlers = {
 };
 const options = { port, services: [restate.service({ name: way, handlers })], logger: () => {} };
 
+// The SDK has no option for the host, so it listens on all interfaces.
 if (way === "sdk") await restate.serve(options);
 else await serve({ ...options, transport: way, handleSignals: false });
 serveParent(port);

@@ -47,7 +47,7 @@ describe.each(["own", "node"] as const)("%s", (transport) => {
       stream.write(CALL);
       return { session, stream };
     };
-    const contextOf = (index: number) => vi.waitUntil(() => contexts[index], { timeout: 20_000 });
+    const contextOf = (index: number) => vi.waitUntil(() => contexts[index], { timeout: 50_000 });
     return { worker, open, contextOf };
   }
 

@@ -4,8 +4,8 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { ByteBudget } from "#async/byte-budget";
 import { CONNECTION_PREFACE, encodeSettings, FLAG, FRAME, goawayPayload } from "#http2/protocol";
 import { Http2Server } from "#platform/http2-server/http2-server";
-import { frameBytes } from "../../../../integration/invoker-transport/raw-http2.ts";
-import { FAKE_CLOCK, LOCAL_CLIENT } from "../support.ts";
+import { frameBytes } from "../../../integration/invoker-transport/raw-http2.ts";
+import { FAKE_CLOCK, LOCAL_CLIENT } from "../../api/ingress/support.ts";
 
 beforeEach(() => vi.useFakeTimers());
 afterEach(() => vi.useRealTimers());
