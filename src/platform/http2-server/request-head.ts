@@ -6,7 +6,7 @@ import {
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
 } from "#http2/head-decoder";
-import { normalizeHeaderFields } from "../transport/request-fields.ts";
+import { normalizeHeaderFields } from "./request-fields.ts";
 
 /**
  * A decoded header block: the head of a request, or trailers. Requests with equal blocks share one
@@ -16,6 +16,8 @@ export interface RequestHead {
   /** Empty for trailers. */
   readonly method: string;
   readonly target: string;
+  readonly scheme: string;
+  readonly authority: string | undefined;
   /** Names in lower case, alternating with values. */
   readonly headers: readonly string[];
   readonly contentLength: number | undefined;
@@ -48,12 +50,15 @@ function toHead(pairs: readonly string[] | undefined): RequestHead {
   if (fault !== undefined) return { ...EMPTY, fault };
   const length = lengthOf(headers);
   if (typeof length === "string") return { ...EMPTY, fault: length };
-  return { ...EMPTY, method: pseudo.method, target: pseudo.path, headers, contentLength: length };
+  const { method, path: target, scheme, authority } = pseudo;
+  return { ...EMPTY, method, target, scheme, authority, headers, contentLength: length };
 }
 
 const EMPTY: RequestHead = {
   method: "",
   target: "",
+  scheme: "",
+  authority: undefined,
   headers: [],
   contentLength: undefined,
   isTooLarge: false,
