@@ -167,19 +167,21 @@ export async function serve(
   logger.info("Node is ready", { ...node.addresses, startMs: Math.round(performance.now()) });
   companion?.onReady(node);
   link?.open(askClusterOf(node));
-  tuneV8();
-  keepTuningBuffers(configuration.worker.memoryScale);
-  backgroundScheduler.after(COMPILED_AFTER_MS, () => {
-    withDefaultV8Flags(() => import.meta.keepCompiled?.("node"));
-  });
+  tuneReadyProcess(configuration.worker.memoryScale);
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, { logger, awaitsSteps: !companion });
 }
 
-function keepTuningBuffers(memoryScale: number): void {
-  tuneBufferCollection(memoryScale);
-  const pauseMs = delayAlignedToSecondMs(performance.now());
-  backgroundScheduler.after(pauseMs, () => keepTuningBuffers(memoryScale));
+function tuneReadyProcess(memoryScale: number): void {
+  tuneV8();
+  backgroundScheduler.after(COMPILED_AFTER_MS, () => {
+    withDefaultV8Flags(() => import.meta.keepCompiled?.("node"));
+  });
+  const tuneBuffers = (): void => {
+    tuneBufferCollection(memoryScale);
+    backgroundScheduler.after(delayAlignedToSecondMs(performance.now()), tuneBuffers);
+  };
+  tuneBuffers();
 }
 
 /** Replaces this process by a new run of the same command, under the same process id. */

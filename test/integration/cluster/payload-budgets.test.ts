@@ -17,8 +17,8 @@ import { until } from "../../faults/harness.ts";
 
 /** `store` is what the nodes hand to RocksDB, without its own log and its compactions. */
 const BUDGETS = {
-  chat: { buffers: 40, peers: 4.3, log: 6.3, store: 9.5 },
-  document: { buffers: 18, peers: 2.1, log: 3.2, store: 3.2 },
+  chat: { buffers: 17, peers: 2, log: 2.9, store: 4.3 },
+  document: { buffers: 10.5, peers: 0.9, log: 1.35, store: 1.35 },
 };
 const CHATS = 12;
 const DOCUMENTS = 3;
