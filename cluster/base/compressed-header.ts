@@ -18,6 +18,20 @@ export function uncompressedLength(bytes: Uint8Array): number {
   return bytes.length + new DataView(bytes.buffer, bytes.byteOffset).getUint32(MARK.length);
 }
 
+/**
+ * Returns the uncompressed lengths of consecutive log entries. Only the first part of a split
+ * proposal has a header, and the others may begin with any bytes of a user.
+ */
+export class EntryLengths {
+  #isContinued = false;
+
+  next({ type, data }: { readonly type: string; readonly data: Uint8Array }): number {
+    const length = this.#isContinued ? data.length : uncompressedLength(data);
+    this.#isContinued = type === "part";
+    return length;
+  }
+}
+
 /** Fills in the first bytes of `compressed`. */
 export function writeCompressedHeader(compressed: Uint8Array, plainLength: number): void {
   compressed.set(MARK);

@@ -116,13 +116,15 @@ function frameOf(block: Uint8Array, { cache, frame: target }: NonNullable<typeof
 /** Recognizes images, archives and ciphertext by a sample, so that they cost next to nothing. */
 function looksRandom(bytes: Uint8Array): boolean {
   seen.fill(0);
-  let values = 0;
+  let [values, zeros] = [0, 0];
   for (let i = 0; i < SAMPLES; i++) {
     const byte = bytes[Math.floor((i * bytes.length) / SAMPLES)] as number;
     if (seen[byte] === 0) values++;
     seen[byte] = 1;
+    if (byte === 0) zeros++;
   }
-  return values >= RANDOM_VALUES_MIN;
+  // Encrypted contents that were compressed before are padded with zeros.
+  return values >= RANDOM_VALUES_MIN && zeros < SAMPLES * (1 - RATIO_MAX);
 }
 
 function requireIntact(isIntact: boolean): void {

@@ -20,15 +20,26 @@ const CHECK_INTERVAL_MS = 5_000;
 const GARBAGE = { bytesMax: 16 * MEBIBYTE, shareMax: 1 / 3 };
 /** They are also rewritten while there are too many, since each of them stays open. */
 const FILES = { countMin: 256, averageBytesMin: 8 * MEBIBYTE };
-/** Surveys are this many checks apart, and further if they would write more bytes per check. */
+/** Surveys are this many checks apart, and one check for so many bytes of table files. */
 const SURVEY = { checksMin: 12, bytesPerCheck: MEBIBYTE };
-/** One compaction covers about this much, since a node that stops must wait for it. */
+/** One compaction covers keys with this many bytes, since a node that stops must wait for it. */
 const STEP_BYTES = 256 * MEBIBYTE;
+/** It may write this much, since the files of the upper levels span all keys. */
+const STEP_OUTPUT_BYTES = 4 * STEP_BYTES;
 /** The bounds of steps are keys of this length. */
 const KEY_BYTES = 16;
 const LAST_KEY = 256n ** BigInt(KEY_BYTES) - 1n;
-/** These options make a compaction move the live values out of the oldest blob files. */
-const MOVE_BLOBS = { blobGarbageCollectionPolicy: 1, bottommostLevelCompaction: 2 };
+/** The last level may hold deleted keys too, which a snapshot has kept alive. */
+const ALL_LEVELS = { bottommostLevelCompaction: 2 };
+/** These options also move the live values out of the oldest blob files. */
+const MOVE_BLOBS = { ...ALL_LEVELS, blobGarbageCollectionPolicy: 1 };
+const BLOB_FILE =
+  /^blob_file_number: (\d+) .*total_blob_bytes: (\d+) .*garbage_blob_bytes: (\d+)/gm;
+
+interface BlobFile {
+  readonly number: number;
+  readonly liveBytes: number;
+}
 
 /**
  * Returns the space of deleted large values to the disk.
@@ -83,32 +94,57 @@ export class BlobReclaimer {
       files > FILES.countMin + blobBytes / FILES.averageBytesMin;
     // A rewrite compacts all table files, so it waits for a survey unless it frees more than those.
     const rewrites = isWasteful && (isSurveyDue || garbageBytes > tableBytes);
-    if (!rewrites && !(isSurveyDue && this.#hasWrites && blobBytes > GARBAGE.bytesMax)) return;
+    const surveys = isSurveyDue && this.#hasWrites && blobBytes > GARBAGE.bytesMax;
+    if (!rewrites && !surveys) return;
+    const spareBytes = await this.#spareBytes(tableBytes);
+    const movable = rewrites ? await this.#listFiles() : [];
+    const wantedBytes = Math.max(2 * STEP_BYTES, tableBytes, movable[0]?.liveBytes ?? 0);
+    const lastFile = lastFileToMove(movable, Math.min(wantedBytes, spareBytes));
+    if (spareBytes < 0 || (lastFile === undefined && !surveys)) return;
 
-    // A compaction that fills the disk would block all writes.
-    const { bavail, bsize, blocks } = await promisify(statfs)(this.#directory);
-    const usableBytes = blocks > 0 ? (bavail * bsize) / 2 : Number.POSITIVE_INFINITY;
-    if (Math.min(tableBytes, STEP_BYTES) > usableBytes) return;
     this.#checksSinceSurvey = 0;
     this.#hasWrites = false;
-    const movedBytes = Math.min(Math.max(STEP_BYTES, tableBytes), usableBytes / 2);
-    const blobGarbageCollectionAgeCutoff = Math.min(1, movedBytes / blobBytes);
+    let isComplete = false;
     try {
-      await this.#compact(rewrites ? { ...MOVE_BLOBS, blobGarbageCollectionAgeCutoff } : {});
-    } catch (error) {
-      this.#hasWrites = true;
-      throw error;
+      isComplete = await this.#compact(lastFile ?? 0, tableBytes);
+    } finally {
+      if (!isComplete) this.#hasWrites = true;
     }
   }
 
-  async #compact(options: object): Promise<void> {
+  /** Returns false if it may have left deleted keys. */
+  async #compact(lastFile: number, tableBytes: number): Promise<boolean> {
     const session = this.#session;
-    for (let start = 0n; start < LAST_KEY && !this.#isClosed; ) {
+    const hasSnapshots = (await this.#read("num-snapshots")) > 0;
+    for (let start = 0n; start < LAST_KEY; ) {
       const end = await this.#endOfStep(start);
+      const files = await this.#listFiles();
+      if ((await this.#spareBytes(tableBytes)) < 0 || this.#isClosed) return false;
+      const count = files.filter(({ number }) => number <= lastFile).length;
+      // The cutoff is a share of the number of files, which RocksDB rounds down.
+      const blobGarbageCollectionAgeCutoff = Math.min(1, (count + 0.5) / files.length);
+      const options = count > 0 ? { ...MOVE_BLOBS, blobGarbageCollectionAgeCutoff } : ALL_LEVELS;
       const [first, last] = [start > 0n ? keyOf(start) : null, end < LAST_KEY ? keyOf(end) : null];
       await session._state.compactRange(session, first, last, options);
       start = end;
     }
+    return !hasSnapshots;
+  }
+
+  /** Returns the space for moved values. A compaction that fills the disk would block writes. */
+  async #spareBytes(tableBytes: number): Promise<number> {
+    const { bavail, bsize, blocks } = await promisify(statfs)(this.#directory);
+    // Some file systems do not report their space.
+    if (blocks === 0) return Number.POSITIVE_INFINITY;
+    return (bavail * bsize) / 2 - Math.min(tableBytes, STEP_OUTPUT_BYTES);
+  }
+
+  /** Lists the blob files, oldest first. */
+  async #listFiles(): Promise<readonly BlobFile[]> {
+    const lines = (await this.#readText("sstables")).matchAll(BLOB_FILE);
+    return Array.from(lines, ([, number, total, garbage]) => {
+      return { number: Number(number), liveBytes: Number(total) - Number(garbage) };
+    });
   }
 
   /** Finds by bisection the key at which the table files from `start` on exceed `STEP_BYTES`. */
@@ -126,10 +162,28 @@ export class BlobReclaimer {
   }
 
   async #read(property: string): Promise<number> {
+    return Number(await this.#readText(property));
+  }
+
+  async #readText(property: string): Promise<string> {
     const text = await this.#session.getProperty(`rocksdb.${property}`);
     if (text === undefined) throw new Error(`RocksDB does not report ${property}`);
-    return Number(text);
+    return text;
   }
+}
+
+/**
+ * Returns the newest of the oldest files whose live values may be moved, or undefined if none fits.
+ * It takes half of those that fit, since RocksDB applies the cutoff again in the last level.
+ */
+export function lastFileToMove(files: readonly BlobFile[], bytesMax: number): number | undefined {
+  let [count, bytes] = [0, 0];
+  for (const { liveBytes } of files) {
+    bytes += liveBytes;
+    if (bytes > bytesMax) break;
+    count++;
+  }
+  return files[Math.ceil(count / 2) - 1]?.number;
 }
 
 function keyOf(number: bigint): Uint8Array {

@@ -21,19 +21,28 @@ import { BATCH_DELETE, BATCH_PUT, WriteBatch } from "./write-batch.ts";
 const MARK_KEY = new Uint8Array(0);
 const MARK_BYTES = 16;
 const FIRST_KEY = Uint8Array.of(0);
+/** A reader pauses after decompressing this much, since a small page may hold gigabytes. */
+const PAUSE_BYTES = 8 * 1024 * 1024;
+
+/** Lets the event loop turn. */
+type Pause = () => Promise<void>;
 
 /** @param mayCompress returns whether every build that may open the store can decompress */
 export async function withCompression(
   engine: KeyValueEngine,
   mayCompress: () => boolean,
+  pause?: Pause,
 ): Promise<KeyValueEngine> {
-  return new CompressingEngine(engine, await readMark(engine), mayCompress);
+  return new CompressingEngine(engine, await readMark(engine), mayCompress, pause);
 }
 
-export async function withDecompression(store: ReadOnlyStore): Promise<ReadOnlyStore> {
+export async function withDecompression(
+  store: ReadOnlyStore,
+  pause: Pause,
+): Promise<ReadOnlyStore> {
   const mark = await readMark(store);
   if (mark === undefined) return store;
-  return Object.assign(new DecompressingReader(store, mark), { close: () => store.close() });
+  return Object.assign(new DecompressingReader(store, mark, pause), { close: () => store.close() });
 }
 
 /** Closes the store if the read fails, since the caller then never gets it. */
@@ -49,8 +58,11 @@ async function readMark(store: ReadOnlyStore): Promise<Uint8Array | undefined> {
 class DecompressingReader implements KeyValueReader {
   readonly #reader: KeyValueReader;
   protected readonly mark: Uint8Array;
+  protected readonly pause: Pause | undefined;
+  #bytesSincePause = 0;
 
-  constructor(reader: KeyValueReader, mark: Uint8Array) {
+  constructor(reader: KeyValueReader, mark: Uint8Array, pause: Pause | undefined) {
+    this.pause = pause;
     this.#reader = reader;
     this.mark = mark;
   }
@@ -60,7 +72,13 @@ class DecompressingReader implements KeyValueReader {
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    return (await this.#reader.getMany(keys)).map((value) => value && this.#plain(value));
+    const values = await this.#reader.getMany(keys);
+    for (let i = 0; i < values.length; i++) {
+      const stored = values[i];
+      values[i] = stored && this.#plain(stored);
+      if (this.#needsPause()) await this.pause?.();
+    }
+    return values;
   }
 
   async scan(range: KeyRange, options?: ScanOptions): Promise<KeyValueRow[]> {
@@ -72,6 +90,7 @@ class DecompressingReader implements KeyValueReader {
       rows[i] = row;
       bytesLeft -= row.value.length;
       if (bytesLeft <= 0 && row !== stored) return rows.slice(0, i + 1);
+      if (this.#needsPause()) await this.pause?.();
     }
     return rows;
   }
@@ -79,7 +98,14 @@ class DecompressingReader implements KeyValueReader {
   async *iterate(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValueRow> {
     for await (const row of this.#reader.iterate(withoutMark(range), options)) {
       yield this.#plainRow(row);
+      if (this.#needsPause()) await this.pause?.();
     }
+  }
+
+  #needsPause(): boolean {
+    if (this.#bytesSincePause < PAUSE_BYTES) return false;
+    this.#bytesSincePause = 0;
+    return true;
   }
 
   #plainRow(row: KeyValueRow): KeyValueRow {
@@ -90,7 +116,9 @@ class DecompressingReader implements KeyValueReader {
   #plain(value: Uint8Array): Uint8Array {
     if (value.length <= MARK_BYTES) return value;
     for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.mark[i]) return value;
-    return decompress(value.subarray(MARK_BYTES));
+    const plain = decompress(value.subarray(MARK_BYTES));
+    this.#bytesSincePause += plain.length;
+    return plain;
   }
 }
 
@@ -99,8 +127,13 @@ class CompressingEngine extends DecompressingReader implements KeyValueEngine {
   readonly #mayCompress: () => boolean;
   #isMarkWritten: boolean;
 
-  constructor(engine: KeyValueEngine, mark: Uint8Array | undefined, mayCompress: () => boolean) {
-    super(engine, mark ?? randomBytes(MARK_BYTES));
+  constructor(
+    engine: KeyValueEngine,
+    mark: Uint8Array | undefined,
+    mayCompress: () => boolean,
+    pause: Pause | undefined,
+  ) {
+    super(engine, mark ?? randomBytes(MARK_BYTES), pause);
     this.#engine = engine;
     this.#mayCompress = mayCompress;
     this.#isMarkWritten = mark !== undefined;
@@ -120,7 +153,7 @@ class CompressingEngine extends DecompressingReader implements KeyValueEngine {
 
   snapshot(): KeyValueSnapshot {
     const snapshot = this.#engine.snapshot();
-    const reader = new DecompressingReader(snapshot, this.mark);
+    const reader = new DecompressingReader(snapshot, this.mark, this.pause);
     return Object.assign(reader, { release: () => snapshot.release() });
   }
 

@@ -49,9 +49,7 @@ export interface KeyValueReader {
   iterate(range: KeyRange, options?: ScanOptions): AsyncIterable<KeyValueRow>;
 }
 
-/**
- * A read-only view of a store that another process writes, as of the time at which it was opened.
- */
+/** A read-only view of a store that another process writes, as of its opening or later. */
 export interface ReadOnlyStore extends KeyValueReader {
   close(): Promise<void>;
 }

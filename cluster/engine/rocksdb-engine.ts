@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
 import { assert } from "#base/assert";
 import { errorMessage } from "#base/error-message";
@@ -17,6 +17,7 @@ import {
   type ScanOptions,
 } from "./key-value-engine.ts";
 import { loadRocksDbBinding } from "./native-binding.ts";
+import { ReopeningStore } from "./reopening-store.ts";
 import { BATCH_DELETE, BATCH_PUT, type WriteBatch } from "./write-batch.ts";
 
 /** Memory and table settings. All other settings keep the defaults of the RocksDB binding. */
@@ -168,7 +169,7 @@ export async function openRocksDbEngine(
   });
   await database.ready();
   const engine = new RocksDbEngine(database, directory, options);
-  return withCompression(engine, options.mayCompress ?? (() => false));
+  return withCompression(engine, options.mayCompress ?? (() => false), nextTurn);
 }
 
 function loadRocksDb(): NativeClass {
@@ -177,13 +178,16 @@ function loadRocksDb(): NativeClass {
 
 /**
  * Opens a store read-only, possibly in another thread, while its owner continues writing. The
- * reader sees everything written before, whether or not it has reached a table file. It keeps all
- * files open, so the owner may delete them.
+ * reader sees everything written before, whether or not it has reached a table file. It may see
+ * later writes too.
  */
 export async function openRocksDbReader(directory: string): Promise<ReadOnlyStore> {
-  const session = new (loadRocksDb())(directory, { readOnly: true });
-  await session.ready();
-  return withDecompression(new RocksDbReader(session));
+  const open = async () => {
+    const session = new (loadRocksDb())(directory, { readOnly: true });
+    await session.ready();
+    return withDecompression(new RocksDbReader(session), nextTurn);
+  };
+  return new ReopeningStore(await open(), open);
 }
 
 /** Initial capacity of a read batch, in keys. It grows as needed. */

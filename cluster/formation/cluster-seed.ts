@@ -78,7 +78,7 @@ export async function stageRestore(
     }
     return undefined;
   }
-  if (hasAbandonedRestore(storage.directory)) await discardStagedRestore(storage);
+  if (hasPendingRestore(storage.directory)) await discardStagedRestore(storage);
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
@@ -98,10 +98,8 @@ export async function stageRestore(
   });
 }
 
-/**
- * True if an earlier start wrote snapshots into the engine for a restore, but created no cluster.
- */
-export function hasAbandonedRestore(directory: DataDirectory): boolean {
+/** True if the engine has snapshots for a restore, from which no cluster has been created. */
+export function hasPendingRestore(directory: DataDirectory): boolean {
   return (
     directory.identity.nodeId === 0 && (directory.readText(SEED_NAME) ?? FINISHED) !== FINISHED
   );

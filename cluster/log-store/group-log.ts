@@ -1,6 +1,6 @@
 import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
-import { uncompressedLength } from "#base/compressed-header";
+import { EntryLengths } from "#base/compressed-header";
 import type {
   ConfState,
   Entry,
@@ -80,6 +80,9 @@ export class GroupLog implements RaftStorage {
   #lastIndex = 0;
   #durableIndex = 0;
   #appendedBytes = 0;
+  readonly #appendedLengths = new EntryLengths();
+  /** Compression has saved this many bytes of the entries since the state machine last flushed. */
+  unflushedSavings = 0;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
   #configurations: StoredConfState[] = [];
   /** Indexes of membership changes that were found on disk, ascending. */
@@ -273,7 +276,8 @@ export class GroupLog implements RaftStorage {
       assert(entry.index === this.#lastIndex, "appended entries are consecutive");
       this.#addTerm(entry);
       this.#cache.push(entry);
-      this.#appendedBytes += uncompressedLength(entry.data);
+      this.#appendedBytes += entry.data.length;
+      this.unflushedSavings += this.#appendedLengths.next(entry) - entry.data.length;
     }
   }
 

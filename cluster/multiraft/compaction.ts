@@ -47,14 +47,17 @@ export class LogCompactor {
     return this.#isHolding;
   }
 
-  /** Payload bytes that could be compacted if the state machine flushed. */
+  /**
+   * Payload bytes that could be compacted if the state machine flushed. Those that a start would
+   * have to replay count uncompressed.
+   */
   get pendingBytes(): number {
     const { log } = this.#group;
     // `bytesToCompact` also counts old segment files that this log keeps from being reused. Use it
     // only if no entries are kept for lagging members, since a flush would otherwise not free those
     // files.
-    if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log);
-    return Math.max(0, log.appendedBytes - this.#heldBytes);
+    if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log) + log.unflushedSavings;
+    return Math.max(0, log.appendedBytes - this.#heldBytes) + log.unflushedSavings;
   }
 
   /**
@@ -62,6 +65,7 @@ export class LogCompactor {
    * were dropped.
    */
   flushed(index: number, reason: CompactionReason): boolean {
+    this.#group.log.unflushedSavings = 0;
     if (reason === "request") this.#requestedIndex = Math.max(this.#requestedIndex, index);
     this.#flushedIndex = Math.max(this.#flushedIndex, index);
     return this.cut();

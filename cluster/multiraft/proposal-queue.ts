@@ -1,4 +1,4 @@
-import { uncompressedLength } from "#base/compressed-header";
+import { EntryLengths, uncompressedLength } from "#base/compressed-header";
 import type { Entry, RawNode } from "#raft";
 import type { CapacityWaiter } from "./capacity-waiters.ts";
 import type { ProposeResult } from "./partition-log.ts";
@@ -43,6 +43,7 @@ export class ProposalQueue implements CapacityWaiter {
   readonly #host: ReplicaHost;
   readonly #onCapacity: () => void;
   #proposals: Uint8Array[] = [];
+  readonly #appliedLengths = new EntryLengths();
   #smallBytes = 0;
   #largeBytes = 0;
   /**
@@ -259,9 +260,9 @@ export class ProposalQueue implements CapacityWaiter {
     const host = this.#host;
     let smallBytes = 0;
     let largeBytes = 0;
-    for (const { type, data } of entries) {
-      const isPart = type === "part" || type === "last-part";
-      const bytes = uncompressedLength(data);
+    for (const entry of entries) {
+      const isPart = entry.type === "part" || entry.type === "last-part";
+      const bytes = this.#appliedLengths.next(entry);
       if (isPart || this.#isLarge(bytes)) largeBytes += bytes;
       else smallBytes += bytes;
     }

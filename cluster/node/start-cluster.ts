@@ -6,9 +6,9 @@ import type { NodeTransport, NodeTransportOptions } from "#transport";
 import type { Cluster, ClusterOptions } from "../cluster-options.ts";
 import { FitnessMonitor } from "../fitness/fitness-monitor.ts";
 import { Bootstrap, otherSeedAddresses } from "../formation/bootstrap.ts";
-import { hasAbandonedRestore, stageRestore } from "../formation/cluster-seed.ts";
+import { hasPendingRestore, stageRestore } from "../formation/cluster-seed.ts";
 import { ExistingClusterDetector } from "../formation/cluster-signs.ts";
-import { DataDirectory } from "../membership/data-directory.ts";
+import { DataDirectory, FORMAT_VERSION } from "../membership/data-directory.ts";
 import { openDirectoryFiles } from "../membership/directory-files.ts";
 import {
   findRestoreOrigins,
@@ -159,8 +159,10 @@ async function openEngine(
   if (typeof engine !== "function") return engine;
   // An abandoned restore may have filled the disk, so that the engine cannot even be opened. Delete
   // its files first.
-  if (hasAbandonedRestore(directory)) removeEngine?.(directory.enginePath);
-  return repair.openEngine(engine);
+  if (hasPendingRestore(directory)) removeEngine?.(directory.enginePath);
+  // The rows of a restore are either discarded, or found a new cluster with the newest format.
+  const format = () => (hasPendingRestore(directory) ? FORMAT_VERSION : directory.formatVersion);
+  return repair.openEngine(engine, format);
 }
 
 function notProvisioned({ nodeName }: ClusterOptions): ClusterError {

@@ -84,14 +84,11 @@ export class StoreRepair {
    * Opens the store, after replacing it if it is damaged and that loses nothing.
    * @throws ClusterError `STORE_CORRUPTED` if it can be neither opened nor replaced
    */
-  async openEngine(factory: EngineFactory): Promise<KeyValueEngine> {
+  async openEngine(factory: EngineFactory, format: () => number): Promise<KeyValueEngine> {
     const [options, directory, file] = [this.#options, this.#directory, this.#file];
     const { repair, conditions } = options;
     const open = (path: string) =>
-      factory(path, {
-        onDamage: (error) => this.#noteDamage(error),
-        format: () => this.#directory.formatVersion,
-      });
+      factory(path, { onDamage: (error) => this.#noteDamage(error), format });
     if (repair === undefined) return open(directory.enginePath);
     const parts = { options, repair, directory, file, open };
     finishSwap(parts);

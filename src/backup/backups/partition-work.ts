@@ -229,9 +229,10 @@ export class PartitionBackupWorker {
     const prefix = partsPrefix(partitionId, id);
     const writer = new PartWriter({ store, prefix, known, inlineBytesMax: IMAGE_INLINE_BYTES });
     const bounds = createPartSplitter();
-    let rows = 0;
+    let read = { bytes: 0, rows: 0 };
     const startsPart = (key: Uint8Array, rowBytes: number): boolean => {
-      rows++;
+      read.rows++;
+      read.bytes += rowBytes;
       return bounds(key, rowBytes);
     };
     try {
@@ -239,8 +240,8 @@ export class PartitionBackupWorker {
         if (signal.aborted || this.#isClosed) throw new Error("A node has stopped");
         writer.add(bytes);
         if (endsPart) await writer.endPart();
-        const restMs = this.#pace.restAfter({ bytes: bytes.length, rows }, this.#load());
-        rows = 0;
+        const restMs = this.#pace.restAfter(read, this.#load());
+        read = { bytes: 0, rows: 0 };
         if (restMs > 0) await sleep(this.#host.scheduler, Math.min(restMs, REST_MS_MAX));
       }
     } finally {

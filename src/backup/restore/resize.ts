@@ -25,7 +25,7 @@ export function repartitionClusterSeed(
     const folder = join(root, name);
     // Turn off the separate storage of large values. It gains nothing here, since this temporary
     // store writes each row once and reads it once.
-    const settings = { onFull, separatesLargeValues: false };
+    const settings = { onFull, separatesLargeValues: false, mayCompress: () => true };
     const engine = (await scratch?.openEngine(folder, settings)) ?? new MemoryEngine();
     openCount++;
     const discard = async (): Promise<void> => {

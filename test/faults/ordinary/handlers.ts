@@ -1,11 +1,13 @@
 // Handlers for scenarios, in a process of their own. Tells its parent the port. With a name it
 // serves only a service of that name which echoes, for a deployment beside the first.
+
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
+import { padWithNoise } from "#fixtures/noise";
 import "#fixtures/keep-compiled";
 
 const handlers = restate.service({
@@ -14,7 +16,7 @@ const handlers = restate.service({
     echo: async (_context: restate.Context, value: unknown): Promise<unknown> => value,
     /** Answers with so many characters. */
     answer: async (_context: restate.Context, characters: number): Promise<string> =>
-      "x".repeat(characters),
+      padWithNoise("", characters),
     /** Takes its time in one durable step. */
     step: async (context: restate.Context, ms: number): Promise<string> =>
       await context.run("wait", async () => {
@@ -23,7 +25,7 @@ const handlers = restate.service({
       }),
     /** A step with a result of so many characters, and their number as the answer. */
     largeStep: async (context: restate.Context, characters: number): Promise<number> =>
-      (await context.run("make", () => "s".repeat(characters))).length,
+      (await context.run("make", () => padWithNoise("", characters))).length,
     /** Waits until somebody resolves the awakeable whose id it has sent to the object `Mailbox`. */
     wait: async (context: restate.Context, name: string): Promise<string> => {
       const { id, promise } = context.awakeable<string>();

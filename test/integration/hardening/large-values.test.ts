@@ -1,4 +1,5 @@
 // Large values through the built server, and a second start on what it left behind.
+
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import {
@@ -10,6 +11,7 @@ import {
   service,
 } from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { padWithNoise } from "#fixtures/noise";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 
 /** More than one attempt may have unapplied, and more than the log keeps in memory. */
@@ -70,12 +72,12 @@ function handlers() {
     name: "Large",
     handlers: {
       step: async (context, characters: number) =>
-        (await context.run("make", () => "x".repeat(characters))).length,
+        (await context.run("make", () => padWithNoise("", characters))).length,
       pass: (context, characters: number) =>
         context.genericCall<string, number>({
           service: "Large",
           method: "measure",
-          parameter: "y".repeat(characters),
+          parameter: padWithNoise("", characters),
           inputSerde: serde.json as Serde<string>,
           outputSerde: serde.json as Serde<number>,
         }),
@@ -87,7 +89,7 @@ function handlers() {
     name: "LargeState",
     handlers: {
       keep: async (context: ObjectContext, characters: number) =>
-        context.set("value", "z".repeat(characters)),
+        context.set("value", padWithNoise("", characters)),
       length: async (context: ObjectContext) => (await context.get<string>("value"))?.length,
     },
   });

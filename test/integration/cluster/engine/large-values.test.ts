@@ -1,4 +1,5 @@
 // Method: a real RocksDB stores large values, and the tests measure its files.
+
 import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { compress } from "#compression";
 import { type KeyValueEngine, openRocksDbEngine, openRocksDbReader, WriteBatch } from "#engine";
 import { jsonBytes } from "#fixtures/real-work/records";
+import { lastFileToMove } from "../../../../cluster/engine/blob-reclaimer.ts";
 
 const ALL = { start: new Uint8Array(0), end: new Uint8Array(0) };
 const TEXT = jsonBytes(1, 200_000);
@@ -96,19 +98,64 @@ test("compaction does not copy live values", async () => {
   expect(blobFiles()).toEqual(before);
 });
 
-test.each([0, 2])("a quiet store returns the space of 30 values, but for %i", async (kept) => {
-  const value = randomBytes(MB);
-  await store(Array(30).fill(value));
-  const batch = new WriteBatch();
-  for (let i = kept; i < 30; i++) batch.delete(keyOf(i));
-  await engine.write(batch);
+test("the event loop turns while a small page yields many megabytes", async () => {
+  await store(Array(20).fill(new Uint8Array(MB)));
+  let [hasTurned, hadTurned] = [false, false];
 
-  for (let checks = 0; checks < 1_000 && blobBytes() > (kept + 1) * MB; checks++) {
+  for await (const _ of engine.iterate(ALL)) {
+    hadTurned = hasTurned;
+    setImmediate(() => {
+      hasTurned = true;
+    });
+  }
+
+  expect(hadTurned).toBe(true);
+});
+
+const NOISE = randomBytes(MB);
+
+async function deleteFrom(first: number): Promise<void> {
+  const batch = new WriteBatch();
+  for (let i = first; i < 30; i++) batch.delete(keyOf(i));
+  await engine.write(batch);
+}
+
+/** Fires the engine's timer until its blob files have shrunk, and returns their megabytes. */
+async function reclaim(wantedMb: number, checksMax = 1_000): Promise<number> {
+  for (let checks = 0; checks < checksMax && blobBytes() > (wantedMb + 0.5) * MB; checks++) {
     vi.advanceTimersToNextTimer();
     await sleep(10);
   }
+  return Math.round(blobBytes() / MB);
+}
 
-  expect(Math.round(blobBytes() / MB)).toBe(kept);
-  const rows = await engine.scan(ALL);
-  expect(rows.map((row) => value.equals(row.value))).toEqual(Array(kept).fill(true));
+test.each([0, 2])("a quiet store returns the space of 30 values, but for %i", async (kept) => {
+  await store(Array(30).fill(NOISE));
+  await deleteFrom(kept);
+  const [scanner, walker] = [await openRocksDbReader(folder), await openRocksDbReader(folder)];
+
+  expect(await reclaim(kept)).toBe(kept);
+
+  const reads = [engine.scan(ALL), scanner.scan(ALL), Array.fromAsync(walker.iterate(ALL))];
+  const rows = (await Promise.all(reads)).flat();
+  await Promise.all([scanner.close(), walker.close()]);
+  expect(rows.map((row) => NOISE.equals(row.value))).toEqual(Array(3 * kept).fill(true));
+});
+
+test("space that a snapshot has held returns after its release", async () => {
+  await store(Array(30).fill(NOISE));
+  const snapshot = engine.snapshot();
+  await deleteFrom(0);
+
+  const held = await reclaim(0, 30);
+  await snapshot.release();
+
+  expect([held, await reclaim(0)]).toEqual([30, 0]);
+});
+
+test("a rewrite takes the oldest files by their live bytes, and not by their number", () => {
+  const sizes: number[] = [30, 30, 30, 30, 30, ...Array(300).fill(0.02)];
+  const files = sizes.map((liveBytes, i) => ({ number: i + 1, liveBytes }));
+
+  expect([29, 30, 120].map((space) => lastFileToMove(files, space))).toEqual([undefined, 1, 2]);
 });

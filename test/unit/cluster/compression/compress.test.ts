@@ -44,6 +44,12 @@ test("small, random and huge values stay as they are", () => {
   expect(values.map((value) => compress(value)?.length)).toEqual([undefined, undefined, undefined]);
 });
 
+test("ciphertext loses its padding", () => {
+  const padded = Buffer.concat([randomBytes(85_000)], 100_000);
+
+  expect(compressed(padded).length).toBeLessThan(87_000);
+});
+
 test("any mix of fields, text and noise comes back", () => {
   const noise = zstdCompressSync(TEXT);
   const part = fc

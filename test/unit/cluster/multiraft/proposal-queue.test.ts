@@ -108,6 +108,16 @@ describe("a queue of proposals", () => {
     expect(host.pendingBytes).toBe(0);
   });
 
+  test("takes no header from a user's bytes at the start of a later part", () => {
+    const data = compress(new Uint8Array(9 * LARGE)) as Uint8Array;
+    queue.push(new Uint8Array(3 * LARGE));
+
+    queue.applied([{ index: 1, term: 1, type: "part", data: new Uint8Array(LARGE) }]);
+    queue.applied([{ index: 2, term: 1, type: "part", data }]);
+
+    expect(host.pendingBytes).toBe(2 * LARGE - data.length);
+  });
+
   test("measures from the first proposal of a batch to its commit", () => {
     host.time = 100;
     queue.push(record);
