@@ -304,14 +304,13 @@ describe("compaction", () => {
     for (let i = 1; i <= 121; i++) {
       await log.append(1, numbered(`b${i}-`, 1, 15_000));
       if (i % 12 === 0) log.store.compact(log.store.group(1), i);
-      if (i > 8)
-        await expect.poll(names, { interval: 1, timeout: 10_000 }).toContain(SPARE_SEGMENT_NAME);
+      if (i > 8) await expect.poll(names, { interval: 1 }).toContain(SPARE_SEGMENT_NAME);
     }
 
     // The log has filled thirty segments.
     expect(preallocate.mock.calls.length).toBeLessThan(10);
     for (const run of timers) run();
-    await expect.poll(names, { timeout: 10_000 }).toHaveLength(log.store.segmentCount + 1);
+    await expect.poll(names).toHaveLength(log.store.segmentCount + 1);
     await log.store.close();
   });
 
