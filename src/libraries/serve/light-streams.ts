@@ -90,7 +90,7 @@ export class LightResponse {
     this.#queued = queued;
     await sent;
     this.#queued = undefined;
-    callback();
+    callback(this.#exchange.isOver ? closedStreamError() : undefined);
     for (const retry of queued) retry();
   }
 }

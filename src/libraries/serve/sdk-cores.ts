@@ -5,38 +5,35 @@
  * collection. Creating one takes time in proportion to those that are not freed yet: under load
  * they are thousands, and cost a third of a worker's CPU time.
  *
- * Users' code may outlive its attempt and still use the context. The SDK puts every core into one
- * final state when its stream closes, so the wrapper of a freed core points to a shared core in
- * that state. All this relies on private parts of the version that `fallback.ts` names.
+ * Users' code may outlive its attempt and still use the context. So a freed core gets methods that
+ * answer as a core does after its stream has closed. All this relies on private parts of the
+ * version that `fallback.ts` names.
  */
 import { type Context, createEndpointHandler, service } from "@restatedev/restate-sdk";
 import { requestInMemory } from "./memory-request.ts";
 
 export interface SdkCore {
-  __wbg_ptr: number;
   free(): void;
   get_response_head(): unknown;
-  notify_error(message: string, stack: string): void;
-  take_output(): unknown;
 }
 
 /** These are the protocol's messages for a call without input, each as its header and its body. */
 const START_MESSAGE = ["0000000000000008", "0a01611201611801"];
 const INPUT_MESSAGE = ["0400000000000002", "7200"];
-const CLOSED = "Connection closed";
+/** The core throws plain objects. */
+const CLOSED = { code: 500, message: "Connection closed" };
 
 let watching: Promise<void> | undefined;
-let closedCore: SdkCore | undefined;
+let closedPrototype: object | undefined;
 let newestCore: SdkCore | undefined;
 
 /** Lets `coreCreatedBy` see cores. If that fails, they are left to V8. */
 export function watchCores(): Promise<void> {
   watching ??= runEmptyCall().then((core) => {
-    if (typeof core?.__wbg_ptr !== "number") return;
-    core.notify_error(CLOSED, CLOSED);
-    core.take_output();
-    closedCore = core;
+    if (core === undefined) return;
     const prototype: SdkCore = Object.getPrototypeOf(core);
+    const names = Object.getOwnPropertyNames(prototype);
+    closedPrototype = Object.fromEntries(names.map((name) => [name, closedMethod(name)]));
     const original = prototype.get_response_head;
     // The SDK calls this once for each new core, before its request handler returns.
     prototype.get_response_head = function (this: SdkCore) {
@@ -55,9 +52,22 @@ export function coreCreatedBy(handle: () => void): SdkCore | undefined {
 }
 
 export function freeCore(core: SdkCore): void {
-  if (closedCore === undefined || core.__wbg_ptr === closedCore.__wbg_ptr) return;
-  core.free();
-  core.__wbg_ptr = closedCore.__wbg_ptr;
+  if (closedPrototype === undefined) return;
+  try {
+    core.free();
+  } catch {
+    // A wrong argument of the handler has left the core locked. Its response must still end.
+  }
+  Object.setPrototypeOf(core, closedPrototype);
+}
+
+function closedMethod(name: string): () => unknown {
+  if (/^(notify_|propose_|take_output$|free$)/.test(name)) return () => undefined;
+  if (name.startsWith("is_")) return () => false;
+  if (name === "last_command_index") return () => -1;
+  return () => {
+    throw CLOSED;
+  };
 }
 
 /** Returns the core of a call to a private endpoint, since the SDK does not export the class. */

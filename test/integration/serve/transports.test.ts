@@ -1,4 +1,5 @@
 // Handlers and clients see the same from both HTTP/2 servers of `serve`. Needs the built server.
+
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect as connectHttp2, constants, type Settings } from "node:http2";
@@ -8,8 +9,9 @@ import { type Context, RestatePromise, service } from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
 import { CONNECTION_PREFACE, FRAME } from "#http2/protocol";
+import { DrainingServer } from "#libraries/serve/draining-server";
 import { serve } from "#libraries/serve/index";
-import type { SdkCore } from "#libraries/serve/sdk-cores";
+import { readSettings } from "#libraries/serve/settings";
 
 /** These are the start message and the input message of a call without input. */
 const CALL = Buffer.from("00000000000000080a0161120161180104000000000000027200", "hex");
@@ -129,8 +131,21 @@ describe.each(["own", "node"] as const)("%s", (transport) => {
     expect(String(await received).match(/Late|second/g)).toEqual(["second"]);
     expect(action).not.toHaveBeenCalled();
     expect(old.request().attemptCompletedSignal.aborted).toBe(true);
-    const cores = [old, next].map((it) => (it as unknown as { coreVm: SdkCore }).coreVm.__wbg_ptr);
+    const cores = [old, next].map(
+      (it) => (it as unknown as { coreVm: { __wbg_ptr: number } }).coreVm.__wbg_ptr,
+    );
     expect(cores[0] === cores[1], "both cores are freed").toBe(transport === "own");
+  });
+
+  test("a wrong argument after the end of one attempt does not break the next", async () => {
+    const { open, contextOf } = await start(async () => "done");
+    await open().stream.end().toArray();
+    await sleep(20);
+    (await contextOf(0)).rejectAwakeable("sign_1", new Error("no text") as never);
+
+    expect(String(await open().stream.end().toArray())).toContain("done");
+    const next = await contextOf(1);
+    expect(() => next.console.info("late")).not.toThrow();
   });
 
   test("a handler sees all headers, and a response names the worker", async () => {
@@ -162,4 +177,26 @@ describe.each(["own", "node"] as const)("%s", (transport) => {
 
     expect(await socket.some((bytes) => bytes.includes("answered"))).toBe(true);
   });
+});
+
+test("a write fails if its stream closes while it waits, so that no step follows it", async () => {
+  const written = Promise.withResolvers<unknown>();
+  const server = new DrainingServer(
+    (_, response) => {
+      response.writeHead(200, {});
+      response.write(new Uint8Array(100_000), written.resolve);
+    },
+    readSettings({ port: 0 }, {}),
+  );
+  const { port } = await server.listen();
+  onTestFinished(async () => void (await server.drain()));
+  const session = connectHttp2(`http://127.0.0.1:${port}`);
+  await once(
+    session.request({ ":method": "POST" }).on("error", () => {}),
+    "response",
+  );
+
+  session.destroy();
+
+  expect(await written.promise).toMatchObject({ code: "ERR_HTTP2_INVALID_STREAM" });
 });
