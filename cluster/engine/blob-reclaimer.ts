@@ -35,6 +35,7 @@ const ALL_LEVELS = { bottommostLevelCompaction: 2 };
 const MOVE_BLOBS = { ...ALL_LEVELS, blobGarbageCollectionPolicy: 1 };
 const BLOB_FILE =
   /^blob_file_number: (\d+) .*total_blob_bytes: (\d+) .*garbage_blob_bytes: (\d+)/gm;
+const NO_SPACE = "The disk has too little free space to rewrite files: add space to it";
 
 interface BlobFile {
   readonly number: number;
@@ -52,6 +53,7 @@ interface BlobFile {
 export class BlobReclaimer {
   readonly #session: CompactableSession;
   readonly #directory: string;
+  readonly #onError: (error: unknown) => void;
   readonly #timer: NodeJS.Timeout;
   #running: Promise<void> | undefined;
   #checksSinceSurvey = 0;
@@ -62,6 +64,7 @@ export class BlobReclaimer {
   constructor(session: CompactableSession, directory: string, onError: (error: unknown) => void) {
     this.#session = session;
     this.#directory = directory;
+    this.#onError = onError;
     this.#timer = setInterval(() => {
       this.#running ??= this.#check()
         .catch(onError)
@@ -100,9 +103,11 @@ export class BlobReclaimer {
     const movable = rewrites ? await this.#listFiles() : [];
     const wantedBytes = Math.max(2 * STEP_BYTES, tableBytes, movable[0]?.liveBytes ?? 0);
     const lastFile = lastFileToMove(movable, Math.min(wantedBytes, spareBytes));
+    if (lastFile === undefined && !isSurveyDue) return;
+    this.#checksSinceSurvey = 0;
+    if (spareBytes < 0 || (rewrites && lastFile === undefined)) this.#onError(new Error(NO_SPACE));
     if (spareBytes < 0 || (lastFile === undefined && !surveys)) return;
 
-    this.#checksSinceSurvey = 0;
     this.#hasWrites = false;
     let isComplete = false;
     try {

@@ -61,7 +61,9 @@ export class SendWindow {
     this.#nextProbeBytes = this.#sentBytes + PROBE_BYTES;
     const atMs = this.#clock.monotonicMs();
     if (atMs - this.#measuredAtMs > TRUSTED_MS) this.#windowBytes = WINDOW_BYTES;
-    this.#probes.push({ end: { bytes: this.#sentBytes, atMs }, start: this.#probes[0]?.end });
+    // Until a round trip is known, a pause would pass for distance.
+    const start = Number.isFinite(this.#roundTripMs) ? this.#probes[0]?.end : undefined;
+    this.#probes.push({ end: { bytes: this.#sentBytes, atMs }, start });
     return true;
   }
 

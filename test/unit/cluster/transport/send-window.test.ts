@@ -1,9 +1,11 @@
 // Method: two real `SingleStream`s on a link in virtual time, which has a delay, a bandwidth and a
 // queue without a limit. The counts repeat exactly. A budget may be lowered, but never raised.
+
 import { Duplex } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { CONNECTION_PREFACE } from "#http2/protocol";
+import { SendWindow } from "../../../../cluster/transport/send-window.ts";
 import { beginsSingleStream, SingleStream } from "../../../../cluster/transport/single-stream.ts";
 
 const MIB = 2 ** 20;
@@ -142,4 +144,16 @@ test("a sender of 0.5.0 is recognized, and gets no more credit than before", asy
 
   expect(beginsSingleStream(Buffer.concat([Buffer.from(CONNECTION_PREFACE), frame]))).toBe(true);
   expect((await link.send(4)).peakMib).toBeLessThan(1.01);
+});
+
+test("a pause before the first acknowledgement does not widen the window", () => {
+  let nowMs = 0;
+  const window = new SendWindow({ monotonicMs: () => nowMs });
+  const { freeBytes } = window;
+  for (let i = 0; i < 4; i++) window.noteSent(freeBytes / 4);
+
+  nowMs = 300;
+  for (let i = 0; i < 4; i++) window.acknowledge();
+
+  expect(window.freeBytes).toBe(freeBytes);
 });
