@@ -19,8 +19,8 @@ const box = object({
 
 /** Objects whose states are random text, so that a test finds them in a node's table files. */
 export class Boxes {
-  /** Each fills a block of a table file, and is too small for a blob file. */
-  readonly contents = Array.from({ length: 12 }, () => randomBytes(12_000).toString("base64"));
+  /** Each fills a block of a table file, and is just too small to be compressed. */
+  readonly contents = Array.from({ length: 12 }, () => randomBytes(6_120).toString("base64"));
   readonly #server: Http2Server = createServer(
     createEndpointHandler({ services: [box], logger: () => undefined }),
   );

@@ -4,10 +4,18 @@ import { randomBytes } from "node:crypto";
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { compress } from "#compression";
-import { type KeyValueEngine, openRocksDbEngine, openRocksDbReader, WriteBatch } from "#engine";
+import {
+  type KeyValueEngine,
+  type KeyValueReader,
+  type KeyValueRow,
+  openRocksDbEngine,
+  openRocksDbReader,
+  WriteBatch,
+} from "#engine";
 import { jsonBytes } from "#fixtures/real-work/records";
 import { lastFileToMove } from "../../../../cluster/engine/blob-reclaimer.ts";
 
@@ -35,6 +43,10 @@ afterEach(async () => {
 const keyOf = (number: number) => Uint8Array.of(1, number);
 const blobFiles = () => readdirSync(folder).filter((name) => name.endsWith(".blob"));
 
+function walk(reader: KeyValueReader): Promise<KeyValueRow[]> {
+  return Readable.from(reader.iterate(ALL)).toArray();
+}
+
 function blobBytes(): number {
   const sizeOf = (name: string) => statSync(join(folder, name), { throwIfNoEntry: false })?.size;
   return blobFiles().reduce((sum, name) => sum + (sizeOf(name) ?? 0), 0);
@@ -56,7 +68,7 @@ test("every kind of read returns the original of a compressed value", async () =
 
   const values: (Uint8Array | undefined)[] = [];
   for (const reader of [engine, snapshot, other]) {
-    const rows = [...(await reader.scan(ALL)), ...(await Array.fromAsync(reader.iterate(ALL)))];
+    const rows = [...(await reader.scan(ALL)), ...(await walk(reader))];
     values.push(await reader.get(keyOf(0)), ...(await reader.getMany([keyOf(0)])));
     values.push(...rows.map(({ value }) => value));
   }
@@ -136,7 +148,7 @@ test.each([0, 2])("a quiet store returns the space of 30 values, but for %i", as
 
   expect(await reclaim(kept)).toBe(kept);
 
-  const reads = [engine.scan(ALL), scanner.scan(ALL), Array.fromAsync(walker.iterate(ALL))];
+  const reads = [engine.scan(ALL), scanner.scan(ALL), walk(walker)];
   const rows = (await Promise.all(reads)).flat();
   await Promise.all([scanner.close(), walker.close()]);
   expect(rows.map((row) => NOISE.equals(row.value))).toEqual(Array(3 * kept).fill(true));

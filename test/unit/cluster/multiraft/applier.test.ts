@@ -73,11 +73,11 @@ describe("Applier", () => {
   test("slices compressed entries by their original size", () => {
     const { applier, batches } = new Fixture();
     const message = backlog(1, 2, 3, 4, 5);
-    message.entries = message.entries.map((entry) => {
+    const entries = message.entries.map((entry) => {
       return { ...entry, data: compress(entry.data) as Uint8Array };
     });
 
-    applier.push(message);
+    applier.push({ ...message, entries });
     applier.run();
 
     expect(batches).toEqual([2]);
