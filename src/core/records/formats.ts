@@ -208,5 +208,6 @@ export const NEWEST_FORMAT = 7;
 
 /** Returns whether nodes may use a feature, given the format that the cluster has agreed on. */
 export function formatAllows(format: number, feature: FormatFeature): boolean {
-  return format >= FIRST_FORMATS[feature];
+  // Each call asks several times, and a lookup by varying names is slow.
+  return format >= NEWEST_FORMAT || format >= FIRST_FORMATS[feature];
 }

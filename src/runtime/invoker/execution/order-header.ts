@@ -75,9 +75,12 @@ export function longWithOrderHeader(journal: LongJournal, order: string | undefi
 function hasOrderHeader(body: Uint8Array): boolean {
   const reader = new ByteReader(body);
   while (reader.hasMore && reader.readTag() === HEADER_TAG) {
-    const header = reader.readBytes();
-    if (header[1] !== ORDER_HEADER.length) continue;
-    const name = String.fromCharCode(...header.subarray(2, 2 + ORDER_HEADER.length));
+    // A header's length has one byte unless the header is long. Its name's tag and length follow.
+    let start = reader.position;
+    while ((body[start++] as number) >= 0x80);
+    reader.skip(HEADER_TAG);
+    if (body[start + 1] !== ORDER_HEADER.length) continue;
+    const name = String.fromCharCode(...body.subarray(start + 2, start + 2 + ORDER_HEADER.length));
     if (name.toLowerCase() === ORDER_HEADER) return true;
   }
   return false;

@@ -65,6 +65,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   #connectPause: ScheduledCall | undefined;
   /** The timer of the hedge, and then "sent" until a connection is ready or the streams fail. */
   #hedge: ScheduledCall | "sent" | undefined;
+  #nextDispatch: Promise<void> | undefined;
   #serial = 0;
   #isClosed = false;
 
@@ -166,7 +167,17 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   }
 
   onSlotsChanged(): void {
-    if (this.#queuedCount > 0) this.#dispatch();
+    if (this.#queuedCount === 0) return;
+    if (this.#picker.isWaiting) this.#dispatchSoon();
+    else this.#dispatch();
+  }
+
+  /** A dispatch looks at all connections, so the events during the wait for a ping share one. */
+  #dispatchSoon(): void {
+    this.#nextDispatch ??= Promise.resolve().then(() => {
+      this.#nextDispatch = undefined;
+      this.#dispatch();
+    });
   }
 
   onDraining(connection: Http2Connection): void {
@@ -306,7 +317,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     stream.queuedAtMs = this.#nowMs();
     this.#queue.push(stream);
     this.#queuedCount += 1;
-    this.#connectIfNeeded();
+    if (this.#picker.isWaiting && this.#queuedCount > 1) this.#dispatchSoon();
+    else this.#connectIfNeeded();
   }
 
   /** Hands waiting streams to free slots. */
