@@ -309,8 +309,12 @@ describe("compaction", () => {
 
     // The log has filled thirty segments.
     expect(preallocate.mock.calls.length).toBeLessThan(10);
-    for (const run of timers) run();
-    await expect.poll(names).toHaveLength(log.store.segmentCount + 1);
+    // The wait begins only when a rename that may still be running has ended.
+    const namesAfterWait = () => {
+      for (const run of timers) run();
+      return names();
+    };
+    await expect.poll(namesAfterWait).toHaveLength(log.store.segmentCount + 1);
     await log.store.close();
   });
 
