@@ -26,6 +26,8 @@ const RESULTS = {
   "in-approval": ["Approve", "Approve"],
   "in-step": ["in-step.step now", "beside then"],
   "at-permit": ["before then", "behind now"],
+  "fan-out": ["item 0 then", "bad item", "item 4 then"],
+  "in-fan-out": ["item 0 then", "bad item", "in-fan-out.2 now", "in-fan-out.3 now", "item 4 now"],
 };
 
 const recorded = fixtureNames().filter((name) =>

@@ -22,7 +22,7 @@ async function restore({ objects, wallMs }: RecordedBackups, restoreBackup: stri
   return BackedUpBank.start({ seed: 2, machines: 1, store, restore, backup: {} });
 }
 
-describe.each(["v4", "v5", "v6"])("a folder of %s", (name) => {
+describe.each(["v4", "v5", "v6", "v7"])("a folder of %s", (name) => {
   test.each([
     ["its backup", "four", 4],
     ["its archive", undefined, 10],
@@ -39,16 +39,19 @@ describe.each(["v4", "v5", "v6"])("a folder of %s", (name) => {
   });
 });
 
-test.each(["v5", "v6"])("a link and a stream's token that %s signed still work", async (name) => {
-  const recorded = readBackups(name);
-  const bank = await restore(recorded, undefined);
-  await bank.finish();
+test.each(["v5", "v6", "v7"])(
+  "a link and a stream's token that %s signed still work",
+  async (name) => {
+    const recorded = readBackups(name);
+    const bank = await restore(recorded, undefined);
+    await bank.finish();
 
-  const statuses: Record<string, unknown> = {};
-  for (const [kind, path] of Object.entries(recorded.signed ?? {})) {
-    const asking = bank.cluster.servers[0]?.ask({ port: "ingress", method: "GET", path });
-    statuses[kind] = asking && (await bank.world.settle(asking, 60_000))?.status;
-  }
+    const statuses: Record<string, unknown> = {};
+    for (const [kind, path] of Object.entries(recorded.signed ?? {})) {
+      const asking = bank.cluster.servers[0]?.ask({ port: "ingress", method: "GET", path });
+      statuses[kind] = asking && (await bank.world.settle(asking, 60_000))?.status;
+    }
 
-  expect(statuses).toEqual({ stream: 200, link: 200 });
-});
+    expect(statuses).toEqual({ stream: 200, link: 200 });
+  },
+);

@@ -55,12 +55,11 @@ export async function recordDirectory(): Promise<{
 }
 
 async function live(server: ServerProcess, url: string): Promise<DirectoryFacts> {
-  const registered = (await server.manage("POST", "deployments", { uri: url })) as { id: string };
+  const deploymentId = await server.register(url);
   await server.call("Kept/greet", "Ada", { "idempotency-key": "once" });
   await server.call("Counter/ada/add", 5);
   await server.call("Counter/ada/add", 3);
-  const send = async (path: string, body?: unknown) =>
-    ((await server.call(path, body)) as { invocationId: string }).invocationId;
+  const send = server.send.bind(server);
   const signup = await send("Signup/ada/run/send", "ada@example.com");
   const holder = await send("Counter/held/addWhenTold/send");
   const paused = await send("Fragile/run/send");
@@ -73,6 +72,5 @@ async function live(server: ServerProcess, url: string): Promise<DirectoryFacts>
   const awakeable = (await server.call("Counter/held/awakeable")) as string;
   const queued = await send("Counter/held/add/send", 10);
   const delayed = await send(`Counter/later/add/send?delay=${WAIT_MS}ms`, 7);
-  const { id: deploymentId } = registered;
   return { deploymentId, chain, signup, holder, awakeable, queued, paused, delayed, retrying };
 }

@@ -8,6 +8,7 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { encodeRecord } from "#core/records/command-codec";
+import { payloadBytesOf } from "#core/records/command-kinds";
 import { PARTITION_ID, RELEASED, ROOMY, TestPartition } from "#fixtures/partition";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "#fixtures/usage-error";
@@ -16,6 +17,7 @@ import { findMissing } from "./coverage.ts";
 import type { StoredRow, StoredRows } from "./fixture.ts";
 import { packFixture } from "./fixture.ts";
 import { recordLibraries } from "./libraries/record-libraries.ts";
+import { recordOutage } from "./outage/record-outage.ts";
 import { recordBackups } from "./record-backups.ts";
 import { recordDirectory } from "./record-directory.ts";
 import { liveStory } from "./story.ts";
@@ -24,8 +26,8 @@ const USAGE = `Usage: make replay-record VERSION=<number>
 
 Writes test/simulation/stored-data/fixtures/v<number>: the log and the rows that this build
 makes of a fixed story, the data directory of a node that was killed while things were under
-way, a folder of backups with a signed link and a token for a stream, and a directory with
-running calls of both libraries.
+way, a folder of backups with a signed link and a token for a stream, a directory with
+running calls of both libraries, and one of a node whose workers are down or crash.
 `;
 /** Share of the log after which the store is recorded on the way. */
 const HALFWAY = 0.6;
@@ -56,7 +58,7 @@ async function record(name: string): Promise<void> {
     name,
     writtenBy: `written by ${packageDescription.name} ${packageDescription.version}`,
     records: lived.records.map(({ record, index, epoch }) => {
-      return { index, epoch, data: encodeRecord(record) };
+      return { index, epoch, data: encodeRecord(record, payloadBytesOf(record.command)) };
     }),
     halfway: await rowsOf(halfway),
     end: await rowsOf(lived),
@@ -64,14 +66,18 @@ async function record(name: string): Promise<void> {
   const { packed, facts } = await recordDirectory();
   const backups = await recordBackups();
   const libraries = await recordLibraries();
+  const outage = await recordOutage();
+  const writeJson = (file: string, value: object) =>
+    writeFileSync(join(folder, file), `${JSON.stringify(value, undefined, 2)}\n`);
   mkdirSync(folder, { recursive: true });
   for (const [file, bytes] of Object.entries(files)) writeFileSync(join(folder, file), bytes);
   writeFileSync(join(folder, "directory.json.gz"), packed);
   writeFileSync(join(folder, "backups.json.gz"), backups);
-  writeFileSync(join(folder, "directory-facts.json"), `${JSON.stringify(facts, undefined, 2)}\n`);
+  writeJson("directory-facts.json", facts);
   writeFileSync(join(folder, "libraries.json.gz"), libraries.packed);
-  const libraryFacts = `${JSON.stringify(libraries.facts, undefined, 2)}\n`;
-  writeFileSync(join(folder, "library-facts.json"), libraryFacts);
+  writeJson("library-facts.json", libraries.facts);
+  writeFileSync(join(folder, "outage.json.gz"), outage.packed);
+  writeJson("outage-facts.json", outage.facts);
   const sizes = `${lived.records.length} records, directory of ${packed.length} bytes packed`;
   process.stdout.write(`${folder}: ${sizes}\n`);
 }

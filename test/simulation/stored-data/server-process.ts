@@ -7,6 +7,7 @@ const POLLS_MAX = 400;
 
 export interface StartOptions {
   readonly flags?: readonly string[];
+  readonly settings?: Readonly<Record<string, string>>;
   /** The time of day at which its clock starts, if not now. */
   readonly clockMs?: number;
   /** The folder of another build than that of `make build`. */
@@ -25,7 +26,7 @@ export class ServerProcess {
 
   /** Resolves when it is ready; rejects with what it said if it ends before. */
   static async start(directory: string, options: StartOptions = {}): Promise<ServerProcess> {
-    const { clockMs, keepsStreams = false, ...others } = options;
+    const { clockMs, keepsStreams = false, settings, ...others } = options;
     const node = await NodeProcess.start({
       name: "upgraded",
       settings: {
@@ -33,6 +34,7 @@ export class ServerProcess {
         CLUSTER_NAME: "localcluster",
         ...(keepsStreams ? {} : { WORKER__INVOKER__INACTIVITY_TIMEOUT: "0s" }),
         ...(clockMs === undefined ? {} : { NODE_OPTIONS: importOfClock(clockMs - Date.now()) }),
+        ...settings,
       },
       ...others,
     });
@@ -42,6 +44,20 @@ export class ServerProcess {
   /** Ends it as a crash does. */
   kill(): Promise<void> {
     return this.#node.dispose();
+  }
+
+  stop(): Promise<void> {
+    return this.#node.end();
+  }
+
+  /** Resolves with the id of the deployment. */
+  async register(uri: string): Promise<string> {
+    return ((await this.manage("POST", "deployments", { uri })) as { id: string }).id;
+  }
+
+  /** Takes the path of a one-way call, and resolves with the id of its invocation. */
+  async send(path: string, body?: unknown): Promise<string> {
+    return ((await this.call(path, body)) as { invocationId: string }).invocationId;
   }
 
   /** Calls a handler; the answer is parsed. */

@@ -1,4 +1,5 @@
 /** Chapters of the story for the features that have tables or fields of their own. */
+import { assert } from "#base/assert";
 import type { TestPartition } from "#fixtures/partition";
 import {
   callOf,
@@ -9,8 +10,11 @@ import {
   output,
   PIN,
   queuedFailure,
+  run,
+  runResult,
 } from "#fixtures/partition-commands";
 import { ingest, listProducers } from "#fixtures/partition-producers";
+import { documentOf } from "./outage/services.ts";
 
 export async function audit(partition: TestPartition): Promise<void> {
   const source = { nodeId: 1, run: "first", batch: 1 };
@@ -56,4 +60,43 @@ export async function retries(partition: TestPartition): Promise<void> {
     await partition.attempt(id, PIN, queuedFailure(dueAtMs));
   }
   await partition.apply({ kind: "renew-retries", retries: [{ invocationId: renewed, dueAtMs }] });
+}
+
+/** One call keeps losing its worker, and two wait for the repair of their deployment. */
+export async function suspects(partition: TestPartition): Promise<void> {
+  const dueAtMs = 2 ** 45;
+  const suspicion = {
+    losses: 4,
+    isMute: true,
+    lostAtMs: 5,
+    lifetimeMs: 210,
+    series: { trials: 2, crashes: 1, minMs: 200, maxMs: 230, spanMs: 8_000 },
+    trialAtMs: dueAtMs,
+    windowEndMs: dueAtMs + 1_000,
+  };
+  const retries = {
+    suspect: { suspicion, lostCount: 2, isPatient: true },
+    watched: { watchedUntilMs: dueAtMs },
+    "watched-failing": { watchedUntilMs: dueAtMs, awaitsSuccess: true },
+  };
+  const failure = queuedFailure(dueAtMs);
+  assert(failure.kind === "fail-attempt" && failure.retry !== undefined, "it has a retry");
+  for (const [name, fields] of Object.entries(retries)) {
+    const retry = { ...failure.retry, skipped: undefined, ...fields };
+    await partition.apply(invoke(local(name)));
+    await partition.attempt(local(name), PIN, { ...failure, retry });
+  }
+}
+
+/** A call ends before its sleep does, as with a timeout that it has not needed. */
+export async function earlyEnds(partition: TestPartition): Promise<void> {
+  const sleep = command({ kind: "sleep", wakeUpTimeMs: 2 ** 45, completionId: 1 });
+  await partition.apply(invoke(local("in-time")));
+  await partition.attempt(local("in-time"), PIN, sleep, output(), END);
+}
+
+export async function largeValues(partition: TestPartition): Promise<void> {
+  const text = documentOf("Story").slice(0, 12_000);
+  await partition.apply(invoke(local("compressed")));
+  await partition.attempt(local("compressed"), PIN, run(1), runResult(1, text));
 }

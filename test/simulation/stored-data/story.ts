@@ -41,7 +41,15 @@ import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
 import { catalogue, STORY_RULE, tenants } from "./object-story.ts";
 import { checkedReruns, repairs } from "./repair-story.ts";
-import { audit, releaseSides, retries, subscriptions } from "./side-chapters.ts";
+import {
+  audit,
+  earlyEnds,
+  largeValues,
+  releaseSides,
+  retries,
+  subscriptions,
+  suspects,
+} from "./side-chapters.ts";
 import { links, streams } from "./stream-story.ts";
 import { waits } from "./wait-story.ts";
 
@@ -107,6 +115,9 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     releaseSides,
     whatStaysOpen,
     waits,
+    suspects,
+    earlyEnds,
+    largeValues,
     retries,
   ];
   for (const chapter of chapters) {

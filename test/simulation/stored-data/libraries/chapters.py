@@ -167,6 +167,20 @@ async def at_permit(ctx: stet.ObjectContext) -> Any:
     ]
 
 
+@stet.task("PythonItem")
+async def task(ctx: stet.Context, item: int) -> str:
+    if item == 1:
+        raise restate.TerminalError("bad item")
+    if item in (2, 3):
+        return await ctx.step("item", hang, f"in-fan-out.{item}")
+    return await ctx.step("item", work, f"item {item}")
+
+
+async def fan_out(ctx: stet.ObjectContext, items: list[int]) -> Any:
+    results = await ctx.fan_out(task, items, concurrency=2, progress="progress")
+    return [result.value if result.ok else result.error.message for result in results]
+
+
 CHAPTERS: dict[str, Callable[[stet.ObjectContext], Awaitable[Any]]] = {
     "steps": steps,
     "parallel": parallel,
@@ -179,6 +193,8 @@ CHAPTERS: dict[str, Callable[[stet.ObjectContext], Awaitable[Any]]] = {
     "in-approval": in_approval,
     "in-step": in_step,
     "at-permit": at_permit,
+    "fan-out": lambda ctx: fan_out(ctx, [0, 1, 4]),
+    "in-fan-out": lambda ctx: fan_out(ctx, [0, 1, 2, 3, 4]),
 }
 
 
@@ -194,4 +210,4 @@ async def play(ctx: stet.ObjectContext) -> Any:
     return results
 
 
-app = restate.app([book])
+app = restate.app([book, task])

@@ -38,6 +38,16 @@ export function defineChapters(era: Era, mailbox: string) {
       send: ({ links }) => post(name, links.Approve),
     });
 
+  const task = stet.task({ name: "TypeScriptItem" }, async (context, item: number) => {
+    if (item === 1) throw new restate.TerminalError("bad item");
+    const isSlow = item === 2 || item === 3;
+    return context.step("item", () => (isSlow ? hang(`in-fan-out.${item}`) : work(`item ${item}`)));
+  });
+  const fanOut = async (context: Context, items: number[]) => {
+    const results = await context.fanOut(task, items, { concurrency: 2, progress: "progress" });
+    return results.map((result) => (result.ok ? result.value : result.error.message));
+  };
+
   const chapters: Record<string, (context: Context) => Promise<unknown[]>> = {
     steps: async (context) => [
       await context.step("plain", () => work("plain")),
@@ -122,9 +132,11 @@ export function defineChapters(era: Era, mailbox: string) {
       await context.step("before", () => work("before")),
       await context.step("behind", () => work("behind"), { limit: single }),
     ],
+    "fan-out": (context) => fanOut(context, [0, 1, 4]),
+    "in-fan-out": (context) => fanOut(context, [0, 1, 2, 3, 4]),
   };
 
-  return stet.object({
+  const book = stet.object({
     name: "TypeScript",
     state: stet.state<{ title: string }>(),
     index: ["title"],
@@ -142,4 +154,5 @@ export function defineChapters(era: Era, mailbox: string) {
       },
     },
   });
+  return [book, task];
 }

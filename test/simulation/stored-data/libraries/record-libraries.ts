@@ -55,7 +55,7 @@ async function live(
   const calls: Record<string, { id: string; awakeable: string }> = {};
   const play = async (chapter: string) => {
     const path = `restate/scope/${language}-${chapter}/send/${language}/${chapter}/play`;
-    const { invocationId: id } = (await server.call(path)) as { invocationId: string };
+    const id = await server.send(path);
     calls[chapter] = { id, awakeable: await receive(`${chapter}.awakeable`) };
     return id;
   };
@@ -65,7 +65,16 @@ async function live(
     return server.whenAnswer(sql, true);
   };
 
-  const ending = ["steps", "parallel", "retries", "streams", "list", "links", "cancelled"];
+  const ending = [
+    "steps",
+    "parallel",
+    "retries",
+    "streams",
+    "list",
+    "links",
+    "cancelled",
+    "fan-out",
+  ];
   for (const chapter of [...ending, "in-retry", "in-approval", "in-step"]) await play(chapter);
   await server.call(await linkOf("links.approval"));
   await server.call(await linkOf("links.callback"), "paid");
@@ -74,6 +83,9 @@ async function live(
   await server.manage("PATCH", `invocations/${calls["cancelled"]?.id}/cancel`);
   await receive("in-step.step");
   await play("at-permit");
+  await play("in-fan-out");
+  await receive("in-fan-out.2");
+  await receive("in-fan-out.3");
   for (const chapter of ending) await receive(`${chapter}.end`);
   await whenJournaled("in-retry", "Command: Sleep", 1);
   await whenJournaled("in-step", "Notification: Run", 1);

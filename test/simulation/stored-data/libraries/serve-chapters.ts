@@ -31,7 +31,7 @@ export async function serveChapters(language: Language, era: Era): Promise<Serve
 }
 
 async function serveTypeScript(era: Era, mailbox: string) {
-  const services = [defineChapters(era, mailbox)];
+  const services = defineChapters(era, mailbox);
   const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   await once(server.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
