@@ -1,6 +1,7 @@
 /** Calls the sample services with gRPC clients that others wrote. */
 import process from "node:process";
 import { isDeepStrictEqual, parseArgs } from "node:util";
+import { closingLines } from "#fixtures/closing-lines";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
@@ -76,8 +77,7 @@ async function runAll(clients: readonly Client[], address: string): Promise<numb
     print(`${outcome.padEnd(7)} ${name}: ${said?.join("; ") ?? `there is no ${needs} here`}`);
     if (outcome === "FAILED") print(`        expected: ${expects.join("; ")}`);
   }
-  if (skipped.length > 0) print(`Skipped: ${skipped.join(", ")}`);
-  print(`${passed} passed, ${failed} failed`);
+  process.stdout.write(closingLines({ passed, failed }, skipped));
   return failed === 0 ? 0 : 1;
 }
 
