@@ -1,10 +1,12 @@
 """A support agent with Google's Agent Development Kit."""
+
 import restate
 from google.adk.agents import LlmAgent
 from google.adk.apps import App
 from google.adk.runners import InMemoryRunner
 from google.genai.types import UserContent
 from restate.ext.adk import RestatePlugin
+
 from shop import find_order, refund
 
 agent = LlmAgent(name="support", model="gemini-2.5-flash", tools=[find_order, refund])

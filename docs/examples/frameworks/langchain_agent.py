@@ -1,8 +1,10 @@
 """A support agent with LangChain."""
+
 import restate
 from langchain.agents import create_agent
 from langchain_openai import ChatOpenAI
 from restate.ext.langchain import RestateMiddleware
+
 from shop import find_order, refund
 
 model = ChatOpenAI(model="gpt-5-mini", use_responses_api=True, max_retries=0)

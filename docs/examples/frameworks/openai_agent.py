@@ -1,8 +1,10 @@
 """A support agent with the OpenAI Agents SDK."""
+
 import restate
 from agents import Agent, set_default_openai_client
 from openai import AsyncOpenAI
 from restate.ext.openai import DurableRunner, durable_function_tool
+
 from shop import find_order, refund
 
 set_default_openai_client(AsyncOpenAI(max_retries=0))

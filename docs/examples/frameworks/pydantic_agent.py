@@ -1,10 +1,12 @@
 """A support agent with Pydantic AI."""
+
 import restate
 from openai import AsyncOpenAI
 from pydantic_ai import Agent
 from pydantic_ai.models.openai import OpenAIResponsesModel
 from pydantic_ai.providers.openai import OpenAIProvider
 from restate.ext.pydantic import RestateAgent
+
 from shop import find_order, refund
 
 provider = OpenAIProvider(openai_client=AsyncOpenAI(max_retries=0))

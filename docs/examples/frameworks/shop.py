@@ -1,4 +1,5 @@
 """The tools of the agents. Each request to the shop is a step, so Stet records its result."""
+
 import os
 
 import httpx

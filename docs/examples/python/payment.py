@@ -12,7 +12,7 @@ receipts: dict[str, str] = {}
 
 
 def charge_card(key: str, cents: int) -> str:
-    """Stands for the API of a bank, which knows a payment by its key. Its first answer gets lost."""
+    """Stands for a bank's API, which knows a payment by its key. Its first answer gets lost."""
     if key in receipts:
         return receipts[key]
     receipts[key] = f"receipt {len(receipts) + 1}"

@@ -3,6 +3,7 @@
 Hypercorn's own shutdown sends GOAWAY too late and fails calls, so this runs only its connections.
 It uses private parts of Hypercorn, so pin that to 0.18.
 """
+
 import asyncio
 import os
 import signal
@@ -34,7 +35,9 @@ def _is_open(connection: TCPServer) -> bool:
 
 async def _serve(services: list) -> None:
     keys = os.environ.get("REQUEST_IDENTITY_KEYS")
-    app = ASGIWrapper(restate.app(services, identity_keys=None if keys is None else keys.split(",")))
+    app = ASGIWrapper(
+        restate.app(services, identity_keys=None if keys is None else keys.split(","))
+    )
     loop, config, context = asyncio.get_running_loop(), WorkerConfig(), WorkerContext(None)
     connections: set[TCPServer] = set()
 

@@ -9,11 +9,12 @@ import { ROOT } from "../../../deploy/packages/places.ts";
 import { runCommand } from "../../../deploy/packages/run-command.ts";
 import { readCodeBlocks } from "../examples/code-blocks.ts";
 
-const HELP = `Usage: node test/product/python/run.ts
+const HELP = `Usage: node test/product/python/run.ts [--test-types]
 
-Runs ruff and mypy --strict over the library for Python, its tests, the examples of its manual and
+Runs ruff over all Python code, and mypy --strict over the library, the examples of its manual and
 the Python templates. Then pytest runs the library's tests, and those of the projects that
 "stet new" creates outside the checkout. "make python" installs the tools first.
+With --test-types it only runs mypy over the library's tests.
 
 Exit code: 0 when everything holds, 1 otherwise, 2 on wrong usage.
 `;
@@ -66,40 +67,20 @@ function writeManual(): void {
 }
 
 async function checkSources(): Promise<void> {
-  const sources = [join(LIBRARY, "stet"), TESTS, MANUAL];
-  const chapters = join(ROOT, "test", "simulation", "stored-data", "libraries");
-  const interpreter = join(ROOT, "test", "integration", "parallel");
-  const worker = join(ROOT, "test", "integration", "serve");
-  const apps = join(ROOT, "test", "integration", "mount", "apps");
-  const fanOut = join(ROOT, "test", "integration", "fan-out");
-  const all = [
-    ...sources,
-    chapters,
-    join(ROOT, "docs", "examples", "shop-fastapi"),
-    interpreter,
-    worker,
-    apps,
-    fanOut,
-    ...TEMPLATES.map(sourcesOf),
-  ];
-  const ruff = [
-    "--config",
-    join(HERE, "ruff.toml"),
-    "--no-cache",
-    "--no-respect-gitignore",
-    ...all,
-  ];
+  const manualFiles = Object.values(MODULES).map((file) => join(MANUAL, file));
+  // Ruff skips what git ignores, so the built examples of the manual need their own path.
+  const ruff = ["--config", join(HERE, "ruff.toml"), "--no-cache", ROOT, ...manualFiles];
   await check("ruff check", () => runCommand(tool("ruff"), ["check", ...ruff]));
   await check("ruff format", () => runCommand(tool("ruff"), ["format", "--check", ...ruff]));
   // Both templates have a module `app`, so they need a run each. The second uses the first's cache.
-  const mypy = ["--strict", "--cache-dir", join(BUILT, "mypy")];
+  await checkTypes("the library and the agent", join(LIBRARY, "stet"), MANUAL, sourcesOf("agent"));
+  await checkTypes("the greeter", sourcesOf("greeter"));
+}
+
+function checkTypes(name: string, ...folders: readonly string[]): Promise<void> {
+  const words = ["--strict", "--cache-dir", join(BUILT, "mypy"), ...folders];
   const options = { folder: BUILT, variables: { MYPYPATH: LIBRARY } };
-  await check("mypy, the library and the agent", () =>
-    runCommand(tool("mypy"), [...mypy, ...sources, sourcesOf("agent")], options),
-  );
-  await check("mypy, the greeter", () =>
-    runCommand(tool("mypy"), [...mypy, sourcesOf("greeter")], options),
-  );
+  return check(`mypy, ${name}`, () => runCommand(tool("mypy"), words, options));
 }
 
 async function runTests(work: string): Promise<void> {
@@ -132,18 +113,18 @@ async function runTests(work: string): Promise<void> {
 }
 
 async function main(): Promise<number> {
-  const { values } = readFlags(() => parseArgs({ options: { help: { type: "boolean" } } }));
+  const options = { help: { type: "boolean" }, "test-types": { type: "boolean" } } as const;
+  const { values } = readFlags(() => parseArgs({ options }));
   if (values.help === true) {
     print(HELP);
     return 0;
   }
   writeManual();
-  await checkSources();
-  const work = mkdtempSync(join(tmpdir(), "stet-python-"));
-  try {
-    await runTests(work);
-  } finally {
-    rmSync(work, { recursive: true });
+  if (values["test-types"] === true) await checkTypes("the library's tests", TESTS, MANUAL);
+  else {
+    await checkSources();
+    const work = mkdtempSync(join(tmpdir(), "stet-python-"));
+    await runTests(work).finally(() => rmSync(work, { recursive: true }));
   }
   print(`${counts.passed} passed, ${counts.failed} failed`);
   return counts.failed === 0 ? 0 : 1;

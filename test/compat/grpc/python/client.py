@@ -22,15 +22,11 @@ def main() -> None:
         print("greeting:", greeting.string_value.split(",")[0])
 
         counter = sample_pb2_grpc.CounterStub(channel)
-        count = counter.add(
-            Value(number_value=5), metadata=[("stet-key", KEY)], timeout=TIMEOUT_S
-        )
+        count = counter.add(Value(number_value=5), metadata=[("stet-key", KEY)], timeout=TIMEOUT_S)
         print(f"count: {count.number_value:g}")
 
         target = ingress.Target(service="Counter", key=KEY, handler="add")
-        call = ingress.CallRequest(
-            target=target, input=ingress.Payload(json=Value(number_value=7))
-        )
+        call = ingress.CallRequest(target=target, input=ingress.Payload(json=Value(number_value=7)))
         result = ingress_pb2_grpc.IngressStub(channel).Call(call, timeout=TIMEOUT_S)
         print(f"by name: {result.output.json.number_value:g}")
 

@@ -9,9 +9,18 @@ from typing import TypedDict
 import restate
 from hypercorn.asyncio import serve
 from hypercorn.config import Config
-from restate import Context, ObjectContext, ObjectSharedContext, RunOptions
-from restate import Service, TerminalError, VirtualObject, Workflow
-from restate import WorkflowContext, WorkflowSharedContext
+from restate import (
+    Context,
+    ObjectContext,
+    ObjectSharedContext,
+    RunOptions,
+    Service,
+    TerminalError,
+    VirtualObject,
+    Workflow,
+    WorkflowContext,
+    WorkflowSharedContext,
+)
 
 # How often the step of a name ran in this process.
 executions: Tally[str] = Tally()

@@ -1,4 +1,5 @@
 """Follows a stream with the Python client, and prints a line for each batch."""
+
 import json
 import sys
 

@@ -15,14 +15,14 @@ LEDGER = os.environ["LEDGER"]
 T = TypeVar("T")
 
 
-class PlannedFailure(Exception):
+class PlannedError(Exception):
     pass
 
 
 async def counted(
     context: restate.Context, call: str, step: str, work: Callable[[], Awaitable[T]]
 ) -> T:
-    """Does `work` as one run of a step. Call it inside the step, so that a replay does not count."""
+    """Does `work` as one run of a step. Call it inside the step, so that no replay counts."""
     run = str(uuid.uuid4())
 
     def write(**entry: object) -> None:
@@ -35,7 +35,7 @@ async def counted(
     try:
         result = await work()
     except BaseException as error:
-        write(kind="refused" if isinstance(error, PlannedFailure) else "failed", note=repr(error))
+        write(kind="refused" if isinstance(error, PlannedError) else "failed", note=repr(error))
         raise
     write(kind="done", note=result)
     return result
@@ -58,4 +58,4 @@ async def ask_provider(call: str, seconds: float, failures: int = 0) -> None:
         mark = Path(f"{LEDGER}.{call}.{failure}")
         if not mark.exists():
             mark.touch()
-            raise PlannedFailure("The provider is busy")
+            raise PlannedError("The provider is busy")
