@@ -1,4 +1,6 @@
-# The one entry point for people and CI. `make` alone lists the targets.
+# The one entry point for people and CI. `make` alone lists the targets that have `##`, and
+# `make help ALL=1` adds those with `###`. `make release` runs each new target, unless it stands
+# under "Build and run" or "Benchmarks".
 
 NODE    = $(shell [ -x node_modules/.bin/node ] && echo node_modules/.bin/node || echo node)
 VITEST  = $(NODE) test/run-vitest.ts
@@ -24,10 +26,6 @@ OPTIONS =
 MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := help
 .PHONY: $(TARGETS) .build/revision
-
-help:
-	@awk -F ':.*## ' '/^##@ / { print gap substr($$0, 5); gap = "\n" } \
-	  /^[a-z][a-z0-9-]*:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' Makefile
 
 $(RUNNERS):
 	@$(NODE) $(filter %/run.ts,$^) $(OPTIONS) $(ARGS)
@@ -137,10 +135,15 @@ contents = $(shell find $(1) \( -name node_modules -o -name '.?*' -o -name __pyc
 
 ##@ Build and run
 
-setup: build ## install the pinned dependencies (Node included) and build; node_modules/.bin/stet runs it
+help:
+	@awk -F ':.*## ' -v all="$(ALL)" '/^##@ / { print substr($$0, 5) } \
+	  /^[a-z][a-z0-9-]*:.*## / && (all || !/###/) { printf "  make %-16s %s\n", $$1, $$2 } \
+	  END { if (!all) print "make help ALL=1 also lists parts and short forms, and what they need." }' Makefile
+
+setup: build ## install Node and the dependencies, and build node_modules/.bin/stet
 	@$(if $(filter setup,$(MAKECMDGOALS)),echo "Ready: run make dev or node_modules/.bin/stet",:)
 
-build: .build/stet.mjs .build/ui .build/sbom.cdx.json .build/library .build/templates .build/revision ## bundle src/main.ts into .build/stet.mjs
+build: .build/stet.mjs .build/ui .build/sbom.cdx.json .build/library .build/templates .build/revision ### bundle src/main.ts into .build/stet.mjs
 
 # With job control, Ctrl-C ends the command but not make, which would report an error.
 dev: setup ## start one node with a registered sample service; state in ./.stet/dev
@@ -162,26 +165,70 @@ generate:
 	  $(PROTOC)/pbjs -t json --keep-case -o $(OUT)/$$(basename $$source .proto).json $$source || exit 1; \
 	done
 
-verify: ## everything a merge needs: .ci/run, which lists the targets; needs Linux
-	@.ci/run
+system-packages: ### install what verify needs, or the gate with ARGS=--release; from Debian, as root or with sudo
+	@.ci/install $(ARGS)
 
-system-packages: ## install the programs that verify needs, from Debian's packages; as root or with sudo
-	@.ci/install
-
-oracle: $(ORACLE) ## install Restate, for the scripts that you start without make
+oracle: $(ORACLE) ### install Restate, for the scripts that you start without make
 python-tools: $(PYTHON_TOOLS)/.stet-setup
 mount-apps: $(MOUNT_APPS)/node_modules/.stet-setup
 emulators: $(EMULATORS)/.bin/fake-gcs-server
 
-clean: ## remove what was built and the state of `make dev`; keeps node_modules
+clean: ## remove the build, the gate's results and the state of `make dev`
 	rm -rf .build .stet .bench
 
-##@ Unit tests
+##@ Benchmarks
 
-test: node_modules/.stet-setup ## unit, scenario and replay tests; one file or folder of any kind: make test ARGS=path
+bench: setup $(ORACLE) test/bench/run.ts ## Restate and Stet in alternating rounds on this machine
+failover-bench: setup $(ORACLE) test/faults/failover/run.ts ## how long clients wait when a node fails, beside Restate
+objects-bench: setup test/bench/objects/run.ts ### lists and expiry beside a million objects, and what they add to a write
+streams-bench: setup test/bench/streams/run.ts ### delay and CPU time of a token, with 5,000 readers and with 5,000 streams
+serve-bench: setup test/bench/serve/run.ts ### CPU time of a handler behind the library's serve, beside restate.serve
+
+##@ Before a merge or a release
+
+check: lint tidy ## format, lint, types and the rules of the layout
+
+lint: node_modules/.stet-setup ### format and lint of all code, types of the source, generated code fresh
+	@$(BIOME) ci --diagnostic-level=warn .
+	@$(TSC) -p tsconfig.json
+	@for folder in $(PURE); do $(TSC) -p $$folder/tsconfig.json || exit 1; done
+	@$(MAKE) -s generate OUT=.build/proto && diff -r .build/proto proto/gen \
+	  || { echo "proto/gen is stale: run make proto"; exit 1; }
+
+tidy: node_modules/.stet-setup ### the rules of the layout, and generated pages fresh
+	@$(VITEST) --project tidy $(ARGS)
+
+test-types: node_modules/.stet-setup python-tools ### the tests compile, and so the tests of the libraries' types hold
+	@$(TSC) -p test/tsconfig.json
+	@$(NODE) test/product/python/run.ts --test-types
+
+test: node_modules/.stet-setup ## the quick tests; one file or folder of any kind: make test ARGS=path
 	@$(VITEST) $(ARGS)
 
-##@ Simulation: virtual time
+test-raft: node_modules/.stet-setup ### run etcd-format scripts against the Raft core: make test-raft DIR=folder
+	@test -n "$(DIR)" || { echo "Usage: make test-raft DIR=folder"; exit 2; }
+	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/simulation/scenario/raft $(ARGS)
+
+integration: setup python-tools mount-apps ## real sockets, real RocksDB, real processes
+	@INTEGRATION=core $(VITEST) --project 'integration*' $(ARGS)
+
+connectors: setup ### the same with other systems: Lambda, PostgreSQL, the SQL engine, object stores, sign-on, webhooks, traces
+	@INTEGRATION=connectors $(VITEST) --project 'integration*' $(ARGS)
+
+integration-all: setup python-tools mount-apps ### integration and connectors in one run, which takes less time than both
+	@INTEGRATION=all $(VITEST) --project 'integration*' $(ARGS)
+
+verify: ## all that CI runs; needs Linux
+	@.ci/run
+
+mutants: setup test/mutants/run.ts ## plant defects in new lines, and list the survivors: make mutants BASE=main
+mutants: OPTIONS = $(if $(BASE),--base $(BASE)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(SEED),--seed $(SEED))
+release: node_modules/.stet-setup test/release/run.ts ## the gate: every check on a clean checkout; takes hours, and resumes
+
+replay-record: setup python-tools ### let this build write the replay fixture of a release: make replay-record VERSION=2
+	@$(NODE) test/simulation/stored-data/record.ts --version "$(VERSION)"
+
+##@ Seeded tests
 
 simulation: node_modules/.stet-setup ## whole clusters under virtual time, always with the same seeds
 	@$(VITEST) --project simulation $(ARGS)
@@ -193,112 +240,84 @@ sim: OPTIONS = $(if $(SEED),--from $(SEED) --seeds 1 --trace,--seconds $(or \
 planted-bugs: node_modules/.stet-setup ## plants known bugs one by one; each must be found
 	@$(NODE) test/simulation/planted-bugs.ts $(ARGS)
 
-test-raft: node_modules/.stet-setup ## run etcd-format scripts against the Raft core: make test-raft DIR=folder
-	@test -n "$(DIR)" || { echo "Usage: make test-raft DIR=folder"; exit 2; }
-	@RAFT_TESTDATA_DIR="$(abspath $(DIR))" $(VITEST) --project unit test/simulation/scenario/raft $(ARGS)
+parallel: setup python-tools test/integration/parallel/run.ts ## random programs of parallel work in both libraries, with new seeds
 
-replay-record: setup python-tools ## let this build write the replay fixture of a release: make replay-record VERSION=2
-	@$(NODE) test/simulation/stored-data/record.ts --version "$(VERSION)"
+##@ Compatibility
 
-##@ Integration: real sockets, disks and processes
-
-integration: setup python-tools mount-apps ## real sockets, real RocksDB, real processes
-	@INTEGRATION=core $(VITEST) --project 'integration*' $(ARGS)
-
-connectors: setup ## the same with other systems: Lambda, PostgreSQL, the SQL engine, object stores, sign-on, webhooks, traces
-	@INTEGRATION=connectors $(VITEST) --project 'integration*' $(ARGS)
-
-integration-all: setup python-tools mount-apps ## integration and connectors in one run, which takes less time than both
-	@INTEGRATION=all $(VITEST) --project 'integration*' $(ARGS)
-
-parallel: setup python-tools test/integration/parallel/run.ts ## random programs of parallel work in the library's handlers, with new seeds: make parallel ARGS="--language Python"
-
-##@ Compatibility: Restate, SDKs and standards
-
-conformance: setup $(ORACLE) test/compat/conformance/run.ts ## the same suite against Restate and against Stet
-conformance-stet: setup test/compat/conformance/run.ts ## that suite against Stet alone, as CI runs it
+beside-restate: conformance cli-compat sql-compat web-ui tracing ## the same behaviour: conformance, cli-compat, sql-compat, web-ui, tracing
+conformance: setup $(ORACLE) test/compat/conformance/run.ts ### the same suite against Restate and against Stet
+cli-compat: setup $(ORACLE) test/compat/cli/run.ts ### Restate's command against both servers, and stet with the same words
+sql-compat: setup $(ORACLE) test/compat/sql/run.ts ### the same SQL to Restate and to Stet
+web-ui: setup $(ORACLE) test/compat/web-ui/run.ts ### Restate's web UI, in Chromium, with the admin API of Stet
+tracing: setup $(ORACLE) test/compat/tracing/run.ts ### a trace over three SDKs in the OpenTelemetry Collector, beside Restate
+conformance-stet: setup test/compat/conformance/run.ts ### that suite against Stet alone, as CI runs it
 conformance-stet: OPTIONS = --way stet
-cli-compat: setup $(ORACLE) test/compat/cli/run.ts ## Restate's command against both servers, and stet with the same words
-sql-compat: setup $(ORACLE) test/compat/sql/run.ts ## the same SQL to Restate and to Stet
-web-ui: setup $(ORACLE) test/compat/web-ui/run.ts ## Restate's web UI, in Chromium, with the admin API of Stet
-sdk: setup test/compat/sdk/run.ts ## deployments in Python, Go, Java and Rust; needs those toolchains
-sdk-steps: setup test/compat/sdk/steps/run.ts ## long steps in Go and Java run once through pauses, stops and moves; needs those toolchains
-grpc: setup test/compat/grpc/run.ts ## third-party gRPC clients call handlers; needs Go, Python, Java with Maven, Chromium
-stream-clients: setup test/compat/streams/run.ts ## third-party clients, follow and the AI SDK read streams through faults; needs nginx, Python, Chromium
-frameworks: setup test/compat/frameworks/run.ts ## agent frameworks, Deno, Bun and workerd repeat no recorded step; needs Linux, Python
-mcp: setup $(MCP_CLIENTS) .build/mcp/agents/.stet-setup test/compat/mcp/run.ts ## the conformance scenarios and clients of MCP use handlers as tools; needs Python 3.11
-mcp-short: setup $(MCP_CLIENTS) test/compat/mcp/run.ts ## the same with one node and a call of 8 s, as CI runs it
+
+languages: sdk sdk-steps frameworks examples ## handlers of other SDKs: sdk, sdk-steps, frameworks, examples
+sdk: setup test/compat/sdk/run.ts ### deployments in Python, Go, Java and Rust; needs those toolchains
+sdk-steps: setup test/compat/sdk/steps/run.ts ### long steps in Go and Java run once through pauses, stops and moves; needs those toolchains
+frameworks: setup test/compat/frameworks/run.ts ### agent frameworks, Deno, Bun and workerd repeat no recorded step; needs Linux, Python
+examples: setup test/product/examples/run.ts ### the examples of docs/examples in all languages do what they show
+
+clients: grpc stream-clients mcp h2spec ## third-party clients: grpc, stream-clients, mcp, h2spec
+grpc: setup test/compat/grpc/run.ts ### third-party gRPC clients call handlers; needs Go, Python, Java with Maven, Chromium
+stream-clients: setup test/compat/streams/run.ts ### third-party clients, follow and the AI SDK read streams through faults; needs nginx, Python, Chromium
+mcp: setup $(MCP_CLIENTS) .build/mcp/agents/.stet-setup test/compat/mcp/run.ts ### the conformance scenarios and clients of MCP use handlers as tools; needs Python 3.11
+h2spec: node_modules/.stet-setup test/compat/http2/run.ts ### h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
+mcp-short: setup $(MCP_CLIENTS) test/compat/mcp/run.ts ### the same with one node and a call of 8 s, as CI runs it
 mcp-short: OPTIONS = --short
-h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
-tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside Restate
 
-stores: setup emulators ## backups in Azurite and fake-gcs-server; needs Linux and Go
-	@$(VITEST) --project stores $(ARGS)
+systems: kafka stores keycloak import ## real peers: kafka, stores, keycloak, import
 
-import: setup $(ORACLE) ## a shop moves from Restate to Stet, and back: make import OBJECTS=100000 ORDERS=1000; needs Linux
-	@$(VITEST) --project import --bail 1 $(ARGS)
-
-import-short: setup $(ORACLE) ## a cron job, a payment and a workflow move from Restate, as CI runs it; needs Linux
-	@$(VITEST) --project import --bail 1 examples.test $(ARGS)
-
-keycloak: setup ## people and programs sign in at a real Keycloak; needs Java with Maven
-	@$(VITEST) --project keycloak $(ARGS)
-
-kafka: setup $(ORACLE) ## a real broker: clients, subscriptions, and a million records under faults; needs Linux, Java with Maven
+kafka: setup $(ORACLE) ### a real broker: clients, subscriptions, and a million records under faults; needs Linux, Java with Maven
 	@$(VITEST) --project kafka
 	@$(NODE) test/faults/everything/run.ts --mode kafka $(ARGS)
 
-kafka-short: setup $(ORACLE) ## subscriptions to a real broker, as CI runs them; needs Linux, Java with Maven
+stores: setup emulators ### backups in Azurite and fake-gcs-server; needs Linux and Go
+	@$(VITEST) --project stores $(ARGS)
+
+keycloak: setup ### people and programs sign in at a real Keycloak; needs Java with Maven
+	@$(VITEST) --project keycloak $(ARGS)
+
+import: setup $(ORACLE) ### a shop moves from Restate to Stet, and back: make import OBJECTS=100000 ORDERS=1000; needs Linux
+	@$(VITEST) --project import --bail 1 $(ARGS)
+
+kafka-short: setup $(ORACLE) ### subscriptions to a real broker, as CI runs them; needs Linux, Java with Maven
 	@$(VITEST) --project kafka consumer.test $(ARGS)
 
-##@ Faults: crashes, failover and upgrades under load
+import-short: setup $(ORACLE) ### a cron job, a payment and a workflow move from Restate, as CI runs it; needs Linux
+	@$(VITEST) --project import --bail 1 examples.test $(ARGS)
 
-crash: setup test/faults/crash/run.ts ## SIGKILL under load, repeatedly; nothing lost, nothing twice
-crash-ingestion: setup test/faults/crash/ingestion/run.ts ## a stream of sends while nodes are killed; each takes effect once, in order
-crash-outbox: setup test/faults/everything/run.ts ## rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
+##@ Faults under load
+
+crashes: crash crash-ingestion crash-outbox backup-drill ## nothing lost or doubled: crash, crash-ingestion, crash-outbox, backup-drill
+crash: setup test/faults/crash/run.ts ### SIGKILL under load, repeatedly; nothing lost, nothing twice
+crash-ingestion: setup test/faults/crash/ingestion/run.ts ### a stream of sends while nodes are killed; each takes effect once, in order
+crash-outbox: setup test/faults/everything/run.ts ### rows of an outbox while nodes and PostgreSQL fail; each takes effect once, in order
 crash-outbox: OPTIONS = --mode outbox
-limits: setup test/faults/limits/run.ts ## a model with a rate, behind three nodes, sees no call too many while handlers and leaders fail
-releases: setup test/faults/releases/run.ts ## three nodes withdraw failing code soon, and 1,000 simulated releases of good code continue
-linearizability: setup test/faults/linearizability/run.ts ## what clients of three nodes saw under faults, checked
-failover-bench: setup $(ORACLE) test/faults/failover/run.ts ## kill, stop, freeze and cut off a node: how long clients wait, beside Restate
-upgrade: setup test/faults/upgrade/run.ts ## a rolling restart under load from an earlier revision, and back: make upgrade FROM=HEAD~5
-upgrade: OPTIONS = $(if $(FROM),--from $(FROM))
-production-day: setup $(PYTHON_TOOLS)/.stet-setup $(if $(findstring oracle,$(ARGS)),$(ORACLE)) test/faults/production-day/run.ts ## real sizes, slow steps and several workers, through kills and deployments; needs Linux, Python 3.11
-backup-drill: setup test/faults/everything/run.ts ## backups to an S3 server while nodes are killed; restored copies balance; needs Python
+backup-drill: setup test/faults/everything/run.ts ### backups to an S3 server while nodes are killed; restored copies balance; needs Python
 backup-drill: OPTIONS = --mode drill
-ordinary: setup $(ORACLE) test/faults/ordinary/run.ts ## what happens to a server every day, beside Restate
-everything: setup test/faults/everything/run.ts ## all features together, through faults and a restore; needs Java with Maven, Python
 
-##@ Product: what users install and see
+limits: setup test/faults/limits/run.ts ## a model with a rate sees no call too many while handlers and leaders fail
+releases: setup test/faults/releases/run.ts ## gradual releases withdraw failing code soon, and keep good code
+linearizability: setup test/faults/linearizability/run.ts ## what clients of three nodes saw under faults, checked
+upgrade: setup test/faults/upgrade/run.ts ## a rolling restart from an earlier revision, and back: FROM=HEAD~5
+upgrade: OPTIONS = $(if $(FROM),--from $(FROM))
+production-day: setup $(PYTHON_TOOLS)/.stet-setup $(if $(findstring oracle,$(ARGS)),$(ORACLE)) test/faults/production-day/run.ts ## real sizes, slow steps and several workers, through kills and deploys
+ordinary: setup $(ORACLE) test/faults/ordinary/run.ts ## what happens to a server every day, beside Restate
+everything: setup test/faults/everything/run.ts ## all features together, through faults and a restore; needs Java, Python
+
+##@ What users install and see
 
 packages: build .build/types test/product/packages/run.ts ## release packages, in .build/packages; each is installed and tried
-production: build .build/types test/product/packages/run.ts ## docs/production.md as it is printed, in a Debian of its own; needs root, systemd-container, debootstrap
+production: build .build/types test/product/packages/run.ts ### docs/production.md as it is printed, in a Debian of its own; needs root, systemd-container, debootstrap
 production: OPTIONS = --here --only production
-newcomer: build .build/types test/product/newcomer/run.ts ## from nothing to a first service that is changed and killed, on machines with other tools
-python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff, mypy and pytest for the library and the templates in Python; needs Python 3.11
-agent-template: build .build/types test/product/agent/run.ts ## the agent of stet new, as its README prints it, in Chromium and through faults
-web-apps: build .build/types test/product/web-apps/run.ts ## the shops in Next.js and FastAPI, in Chromium, through a kill and a deploy; needs Linux, Python 3.11
+
+first-apps: newcomer agent-template web-apps ## the guides as printed: newcomer, agent-template, web-apps
+newcomer: build .build/types test/product/newcomer/run.ts ### from nothing to a first service that is changed and killed, on machines with other tools
+agent-template: build .build/types test/product/agent/run.ts ### the agent of stet new, as its README prints it, in Chromium and through faults
+web-apps: build .build/types test/product/web-apps/run.ts ### the shops in Next.js and FastAPI, in Chromium, through a kill and a deploy; needs Linux, Python 3.11
+
+python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff for all Python, mypy and pytest for library and templates; needs 3.11
 manifests: node_modules/.stet-setup test/product/manifests/run.ts ## Helm, Kubernetes and Compose read what is in deploy/; needs Go
-examples: setup test/product/examples/run.ts ## the examples of docs/examples in all languages do what they show
 ui: setup test/product/console/run.ts ## open every page of the console in Chromium, and take screenshots
-
-##@ Benchmarks
-
-bench: setup $(ORACLE) test/bench/run.ts ## Restate and Stet in alternating rounds on this machine
-objects-bench: setup test/bench/objects/run.ts ## lists and expiry beside a million objects, and what they add to a write
-streams-bench: setup test/bench/streams/run.ts ## delay and CPU time of a token, with 5,000 readers and with 5,000 streams
-serve-bench: setup test/bench/serve/run.ts ## CPU time of a handler behind the library's serve, beside restate.serve
-
-##@ Tidy: format, types and layout
-
-check: lint tidy ## both of the following
-
-lint: node_modules/.stet-setup ## format, lint, types (root and pure folders), generated code fresh
-	@$(BIOME) ci --diagnostic-level=warn .
-	@$(TSC) -p tsconfig.json
-	@for folder in $(PURE); do $(TSC) -p $$folder/tsconfig.json || exit 1; done
-	@$(MAKE) -s generate OUT=.build/proto && diff -r .build/proto proto/gen \
-	  || { echo "proto/gen is stale: run make proto"; exit 1; }
-
-tidy: node_modules/.stet-setup ## the rules of the layout, and generated pages fresh
-	@$(VITEST) --project tidy $(ARGS)

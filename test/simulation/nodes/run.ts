@@ -11,6 +11,7 @@ import { ProductSimulation } from "../product/product-simulation.ts";
 import { RaftSimulation } from "../raft-simulation.ts";
 import { StreamSimulation } from "../streams/stream-simulation.ts";
 import { DISASTERS, type Disaster, DisasterSimulation } from "./disaster-simulation.ts";
+import type { SimulationKind } from "./kinds.ts";
 import { NodeSimulation } from "./node-simulation.ts";
 import { RecoverySimulation } from "./recovery-simulation.ts";
 import { partOf, ScheduleSimulation, SMALL_LOAD, WHOLE_LOAD } from "./schedule-simulation.ts";
@@ -179,24 +180,25 @@ function simulationsOf(
     pairs.add(simulation.plan);
     return simulation.run();
   };
-  const all: readonly [string, Simulate][] = [
-    ["nodes", (seed) => new NodeSimulation(seed, paired).run()],
-    ["raft", (seed) => new RaftSimulation(seed).run()],
-    ["disasters", (seed) => new DisasterSimulation(seed, disasterOf(seed), paired).run()],
-    ["recovery", (seed) => new RecoverySimulation(seed, paired).run()],
-    ["features", (seed) => new FeatureSimulation(seed, paired).run()],
-    ["backups", (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run()],
-    ["subscriptions", (seed) => new SubscriptionSimulation(seed, paired).run()],
-    ...PRODUCT_KINDS.map((name): [string, Simulate] => [name, product]),
-    ["streams", (seed) => new StreamSimulation(seed, paired).run()],
-    ["objects", (seed) => new ObjectSimulation(seed, paired).run()],
-    ["schedules", (seed) => new ScheduleSimulation(seed + number - 1, load, options).run()],
-  ];
+  const kinds: Record<SimulationKind, Simulate> = {
+    nodes: (seed) => new NodeSimulation(seed, paired).run(),
+    raft: (seed) => new RaftSimulation(seed).run(),
+    disasters: (seed) => new DisasterSimulation(seed, disasterOf(seed), paired).run(),
+    recovery: (seed) => new RecoverySimulation(seed, paired).run(),
+    features: (seed) => new FeatureSimulation(seed, paired).run(),
+    backups: (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run(),
+    subscriptions: (seed) => new SubscriptionSimulation(seed, paired).run(),
+    product,
+    streams: (seed) => new StreamSimulation(seed, paired).run(),
+    objects: (seed) => new ObjectSimulation(seed, paired).run(),
+    schedules: (seed) => new ScheduleSimulation(seed + number - 1, load, options).run(),
+  };
+  const all = Object.entries({ ...kinds, limits: product, waits: product });
   const chosen = all.filter(([name]) => (kind ?? "nodes raft").split(" ").includes(name));
   if (chosen.length === 0) {
     const names = all.map(([name]) => name);
-    const kinds = `${names.slice(0, -1).join(", ")} or ${names.at(-1)}`;
-    throw new UsageError(`--kind is ${kinds}, not "${kind}"`);
+    const known = `${names.slice(0, -1).join(", ")} or ${names.at(-1)}`;
+    throw new UsageError(`--kind is ${known}, not "${kind}"`);
   }
   return chosen;
 }

@@ -1,0 +1,41 @@
+// The gate takes its rows from the Makefile, so its lists have to follow that file.
+import { execFileSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { CONTAINS, LANES, LEFT_OUT, planRows, readChecks } from "../release/plan.ts";
+import { ROOT } from "./source-files.ts";
+
+const MAKEFILE = readFileSync(join(ROOT, "Makefile"), "utf8");
+const namesIn = (makefile: string) => planRows(makefile, "abcdef0").map(({ name }) => name);
+
+test("the lists of the gate name only targets that exist", () => {
+  const named = [...Object.keys({ ...LEFT_OUT, ...LANES }), ...Object.entries(CONTAINS).flat(2)];
+
+  expect(named.filter((name) => !readChecks(MAKEFILE).includes(name))).toEqual([]);
+});
+
+test("CI runs the targets that the gate leaves to it", () => {
+  const script = readFileSync(join(ROOT, ".ci/run"), "utf8");
+  const run = [...script.matchAll(/^[^#\n]*\brun ([a-z-]+)/gm)].map(([, target]) => target);
+
+  // These two are the halves of `integration-all`.
+  const others = CONTAINS["verify"]?.filter((target) => !run.includes(target));
+  expect(others).toEqual(["integration", "connectors"]);
+});
+
+test.each([
+  ["fresh: setup test/fresh/run.ts ## a script", ["fresh"]],
+  ["fresh: crash\n\t@true", ["fresh"]],
+  ["one two:\n\t@true", ["one", "two"]],
+  ["group: crash \\\n  limits ## only others", []],
+])("the rule %j at the end of the Makefile adds the rows %j", (rule, added) => {
+  expect(namesIn(`${MAKEFILE}\n${rule}\n`)).toEqual([...namesIn(MAKEFILE), ...added]);
+});
+
+test("make alone fits on two screens of 24 lines and 100 columns", () => {
+  const lines = execFileSync("make", ["--silent"], { cwd: ROOT, encoding: "utf8" }).split("\n");
+
+  expect(lines.length).toBeLessThanOrEqual(48);
+  expect(lines.filter(({ length }) => length > 100)).toEqual([]);
+});
