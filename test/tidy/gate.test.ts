@@ -39,3 +39,13 @@ test("make alone fits on two screens of 24 lines and 100 columns", () => {
   expect(lines.length).toBeLessThanOrEqual(48);
   expect(lines.filter(({ length }) => length > 100)).toEqual([]);
 });
+
+test("each released version has a date, and the gate upgrades from the last one", () => {
+  const changelog = readFileSync(join(ROOT, "CHANGELOG.md"), "utf8");
+  const openings = [...changelog.matchAll(/^## .*\n+(.*)/gm)].map(([, line = ""]) => line);
+  const released = openings.slice(openings[0] === "Not released yet." ? 1 : 0);
+  const upgrade = planRows(MAKEFILE, "abcdef0").find(({ name }) => name === "upgrade");
+
+  expect(released.filter((line) => !/^Released on \d{4}-\d\d-\d\d\b/.test(line))).toEqual([]);
+  expect(upgrade?.variables).toEqual([`FROM=${/as revision (\w+)/.exec(changelog)?.[1]}`]);
+});
