@@ -87,12 +87,13 @@ async function compare(only: string): Promise<number> {
       continue;
     }
     differences++;
-    print(sql);
+    print(`FAILED ${sql}`);
     for (const line of missing(theirs, ours)) print(`  original: ${line}`);
     for (const line of missing(ours, theirs)) print(`  Stet:     ${line}`);
   }
   const same = chosen.length - differences - explanations;
   print(`${same} answers are the same, ${explanations} differ on purpose, ${differences} differ`);
+  print(`${chosen.length - differences} passed, ${differences} failed`);
   await Promise.all([original.stop(), stet.stop()]);
   endpoint.close();
   return differences === 0 ? 0 : 1;
