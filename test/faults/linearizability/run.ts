@@ -4,13 +4,15 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { UsageError, wholeNumber, wholeNumbers } from "../../fixtures/usage-error.ts";
-import { oneOf, print, readCommand, runMain, SEED_OPTION } from "../command.ts";
+import { oneOf, print, readCommand, runMain, SEED_OPTION, sumUp } from "../command.ts";
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { findMissing } from "../failover/cluster.ts";
 import { createNetwork, enterNamespaces } from "../failover/network.ts";
 import { type CampaignReport, runCampaign } from "./campaign.ts";
 import type { Operation } from "./history.ts";
 import { PLANTS, type Plant } from "./plant.ts";
+import { buildPorcupine, runPorcupine } from "./porcupine.ts";
+import { checkWithPorcupine } from "./second-opinion.ts";
 
 const HELP = `Usage: node test/faults/linearizability/run.ts [options]
 
@@ -27,6 +29,8 @@ Options:
                    or one of its nodes; 1,3,2 takes another number at each start (default: 1)
   --seed N         seed of all choices (default: drawn, and printed)
   --plant NAME     puts a defect into what was recorded, which has to be found: ${PLANTS.join(", ")}
+  --porcupine      Porcupine must accept the same histories too, and both checkers must reject one
+                   of them with a planted stale read; needs Go
   --help           print this text
 
 Environment:
@@ -46,12 +50,15 @@ interface Options {
   readonly threads: readonly number[];
   readonly seed: number;
   readonly plant: Plant | undefined;
+  readonly usesPorcupine: boolean;
 }
 
 async function main(): Promise<number> {
   const options = readOptions();
   const missing = findMissing("stet");
   if (missing !== undefined) throw new UsageError(missing);
+  // Go cannot download anything inside the namespaces. There, it finds this build in its cache.
+  if (options.usesPorcupine) buildPorcupine();
   const code = enterNamespaces();
   if (code !== undefined) return code;
   const { seed } = options;
@@ -67,13 +74,13 @@ async function main(): Promise<number> {
       random: (bound) => random.between(0, bound - 1),
       onProgress: (line) => print(`  ${line}`),
     });
-    return conclude(report);
+    return conclude(report, options);
   } finally {
     network.close();
   }
 }
 
-function conclude({ faults, histories, verdicts }: CampaignReport): number {
+function conclude({ faults, histories, verdicts }: CampaignReport, options: Options): number {
   const operations = histories.flatMap((history) => history.operations);
   const count = (kind: string): number =>
     operations.filter(({ outcome }) => outcome.kind === kind).length;
@@ -91,10 +98,14 @@ function conclude({ faults, histories, verdicts }: CampaignReport): number {
   }
   for (const { history } of of("undecided")) print(`undecided: ${history.kind} ${history.key}`);
   print(`written to ${record(verdicts)}`);
-  const passed = of("linearizable").length;
-  print(`${passed} passed, ${verdicts.length - passed} failed`);
+  const checks = options.usesPorcupine ? checkWithPorcupine(histories, runPorcupine) : [];
+  for (const { holds, text } of checks) print(`${holds ? "ok" : "FAILED"}: ${text}`);
+  const code = sumUp([
+    ...verdicts.map(({ verdict }) => verdict.kind === "linearizable"),
+    ...checks.map(({ holds }) => holds),
+  ]);
   // Nothing answered would prove nothing.
-  return passed === verdicts.length && count("ok") > 0 ? 0 : 1;
+  return count("ok") > 0 ? code : 1;
 }
 
 /** Why outcomes are unknown, the most frequent first. */
@@ -125,6 +136,7 @@ function readOptions(): Options {
     threads: { type: "string", default: "1" },
     seed: SEED_OPTION,
     plant: { type: "string" },
+    porcupine: { type: "boolean", default: false },
   });
   return {
     durationMs: wholeNumber("--seconds", values.seconds) * MS_PER_SECOND,
@@ -133,6 +145,7 @@ function readOptions(): Options {
     threads: wholeNumbers("--threads", values.threads, 1),
     seed: wholeNumber("--seed", values.seed),
     plant: values.plant === undefined ? undefined : oneOf("--plant", values.plant, PLANTS),
+    usesPorcupine: values.porcupine,
   };
 }
 
