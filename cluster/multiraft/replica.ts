@@ -132,6 +132,7 @@ export class Replica implements PartitionLog {
     return this.#members.peers.length === 0 && node.role === "leader";
   }
 
+  /** Returns the node that holds a member. */
   nodeOf(replicaId: number): number | undefined {
     return this.#members.nodeOf(replicaId);
   }
@@ -323,8 +324,10 @@ export class Replica implements PartitionLog {
       const parts = this.#parts;
       if (parts === undefined) return;
       const { node } = parts;
-      for (const each of hasLogCapacity ? [] : node.takeMessages()) this.#sendOut(node, each);
-      if (!hasLogCapacity) return;
+      if (!hasLogCapacity) {
+        for (const message of node.takeMessages()) this.#sendOut(node, message);
+        return;
+      }
       this.#startReads(node);
       if (takesHuge || !this.holdsHuge) this.#proposeCollected(node);
       while (!this.#isStopped && node.hasReady()) this.#carryOut(parts, node.ready());

@@ -65,6 +65,7 @@ const DIGEST_INTERVAL_MS = 10 * 60_000;
 const REBUILD_RETRY_MS = 5_000;
 /** Number of random bytes in the id that deduplicates a request. */
 const DEDUPLICATION_ID_BYTES = 12;
+
 /** Identifies a replica to create or remove. */
 export interface ReplicaInfo {
   /** Id of the replica in its Raft group. Tables left by an earlier replica are removed. */

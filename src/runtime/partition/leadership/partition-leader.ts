@@ -126,7 +126,8 @@ export class PartitionLeader implements InvokerHost {
   /** Decides which work a cluster pause holds back. Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedLimitGrants();
-  readonly #awaited = { doubtful: new Set<InvocationId>(), deferred: new Set<InvocationId>() };
+  readonly #doubtful = new Set<InvocationId>();
+  readonly #deferred = new Set<InvocationId>();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
   // `buildLogCommand` gets the following on every request. As fields, they are allocated once.
@@ -577,15 +578,19 @@ export class PartitionLeader implements InvokerHost {
 
   #recoveryOf(includes: (service: string) => boolean): AttemptRecoveryContext {
     const { services, store } = this.#options;
-    const isClosed = () => this.#isClosed;
-    const onError = (error: unknown) => this.#fail(error);
-    const own = {
+    return {
+      leader: this,
+      services,
+      store,
+      includes,
       elsewhere: this.elsewhere,
       reports: this.#reports,
       unusedGrants: this.#unusedGrants,
-      ...this.#awaited,
+      doubtful: this.#doubtful,
+      deferred: this.#deferred,
+      isClosed: () => this.#isClosed,
+      onError: (error) => this.#fail(error),
     };
-    return { leader: this, services, store, includes, ...own, isClosed, onError };
   }
 
   #fail(error: unknown): void {
