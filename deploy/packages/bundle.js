@@ -205,7 +205,8 @@ async function packLibrary() {
   writeFolder("library", [
     [`stet-library-${version}.tgz`, tarball(packed)],
     buildWheel(ROOT, version),
-    ["stet-page.js", files.get("esm/page.js")],
+    // This copy has no source map beside it.
+    ["stet-page.js", files.get("esm/page.js").replace(/^\/\/# sourceMappingURL=.*\n/m, "")],
   ]);
 }
 

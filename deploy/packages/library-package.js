@@ -1,6 +1,6 @@
 // Builds `stet-library` for npm: the libraries that an application needs, without the server.
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, posix } from "node:path";
 import { build } from "esbuild";
 import { describeLibraries } from "./declarations.js";
 
@@ -34,17 +34,21 @@ export async function buildLibraryPackage(root, scratch, version) {
   const declarations = describeLibraries(root, scratch, Object.values(MODULES));
   for (const format of ["esm", "cjs"]) {
     for (const [module, library] of Object.entries(MODULES)) {
-      files.set(`${format}/${module}.js`, await bundleModule(root, library, format));
+      const path = `${format}/${module}.js`;
+      const { code, map } = await bundleModule(root, library, format, path);
+      files.set(path, code);
+      files.set(`${path}.map`, map);
+      // The maps share one copy of each source, which has the same path as in the repository.
+      const sources = JSON.parse(map).sources.map((source) => posix.join(format, source));
+      for (const source of sources) files.set(source, read(source));
     }
     for (const [path, text] of declarations) files.set(`${format}/types/${path}`, text);
   }
   return files;
 }
 
-async function bundleModule(root, library, format) {
-  // The largest module loses its spaces. It keeps its names and short lines, for stack traces.
-  const isCompact = library === "handlers";
-  const { outputFiles, metafile } = await build({
+async function bundleModule(root, library, format, outfile) {
+  const { outputFiles } = await build({
     absWorkingDir: root,
     entryPoints: [`src/libraries/${library}/index.ts`],
     bundle: true,
@@ -54,16 +58,12 @@ async function bundleModule(root, library, format) {
       ? { platform: "browser", target: "es2022" }
       : { platform: "node", target: "node22", external: ["@restatedev/restate-sdk"] }),
     minifySyntax: true,
-    ...(isCompact && { minifyWhitespace: true, lineLimit: 100 }),
-    metafile: true,
+    outfile,
+    sourcemap: true,
+    sourcesContent: false,
     logLevel: "warning",
     write: false,
   });
-  if (isCompact) {
-    const [{ inputs }] = Object.values(metafile.outputs);
-    const sources = Object.keys(inputs).filter((path) => inputs[path].bytesInOutput > 0);
-    return sources.map((path) => `// ${path}\n`).join("") + outputFiles[0].text;
-  }
-  // Editors read these comments from the type declarations.
-  return outputFiles[0].text.replaceAll(/^ *\/\*\*.*?\*\/\n/gms, "");
+  const textOf = (ending) => outputFiles.find(({ path }) => path.endsWith(ending)).text;
+  return { code: textOf(".js"), map: textOf(".map") };
 }

@@ -5,6 +5,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -18,13 +19,29 @@ import {
 import { ROOT } from "../../../../deploy/packages/places.ts";
 import { runCommand } from "../../../../deploy/packages/run-command.ts";
 import description from "../../../../package.json" with { type: "json" };
+import { findSizeProblems, type SizeBound } from "../../../fixtures/size-bounds.ts";
 import { inUserFolder, type Run } from "./user-folder.ts";
 
 const SDK = "@restatedev/restate-sdk";
 const OUR_COMPILER = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const THEIR_COMPILER = join("node_modules", "typescript", "bin", "tsc");
 const GIT_ADDRESS = `git+file://${LIBRARY_REPOSITORY}#${LIBRARY_TAG}`;
-const MODULE_BYTES_MAX = 100_000;
+const MODULES = ["index.js", "page.js", "serve.js", "mount.js", "testing.js"];
+/** docs/installing.md states the highest of these ceilings. */
+const MODULE_BYTES: SizeBound = {
+  max: 100_000,
+  unit: "bytes",
+  exceptions: {
+    "index.js": {
+      max: 125_000,
+      reason: "It has all features of handlers, and stays readable because users debug through it.",
+    },
+    "serve.js": {
+      max: 120_000,
+      reason: "It contains an HTTP/2 server, and no browser has to download it.",
+    },
+  },
+};
 /** The bundler names each source in a comment. These folders have only small, pure functions. */
 const MAY_CONTAIN = [
   ...["page", "client", "handlers", "serve", "mount", "test-client"].map(
@@ -100,11 +117,13 @@ async function install(folder: string, run: Run, source: string): Promise<void> 
   }
 }
 
-/** @throws Error if an import has pulled code of the server into the package */
+/** @throws Error if a module is too large, or an import has pulled in code of the server */
 function checkModules(folder: string): void {
-  for (const name of ["index.js", "page.js", "serve.js", "mount.js", "testing.js"]) {
+  const sizes = new Map(MODULES.map((name) => [name, statSync(join(folder, name)).size]));
+  const problems = findSizeProblems(sizes, MODULE_BYTES);
+  if (problems.length > 0) throw new Error(problems.join("\n"));
+  for (const name of MODULES) {
     const code = readFileSync(join(folder, name), "utf8");
-    if (code.length > MODULE_BYTES_MAX) throw new Error(`${name} has ${code.length} bytes`);
     const sources = Array.from(
       code.matchAll(/^\/\/ (\S+\.[cm]?[jt]s)$/gm),
       ([, path = ""]) => path,
