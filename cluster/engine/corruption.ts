@@ -3,13 +3,25 @@
  * every error the code `EIO`.
  */
 const CORRUPTION = anyOf([
-  ...["corrupt", "checksum mismatch", "CRC mismatch", "bad (table magic|block|entry|record)"],
-  ...["truncated block", "file is too short", "file size mismatch", "CURRENT file"],
+  "corrupt",
+  "checksum mismatch",
+  "CRC mismatch",
+  "bad (table magic|block|entry|record)",
+  "truncated block",
+  "file is too short",
+  "file size mismatch",
+  "CURRENT file",
 ]);
 /** RocksDB adds that a file "may be corrupted" to any error that it meets while opening a store. */
 const OTHER_CAUSE = anyOf([
-  ...["No space left", "quota exceeded", "Too many open files", "Permission denied"],
-  ...["Read-only file system", "Cannot allocate memory", "While lock file", "lock hold by"],
+  "No space left",
+  "quota exceeded",
+  "Too many open files",
+  "Permission denied",
+  "Read-only file system",
+  "Cannot allocate memory",
+  "While lock file",
+  "lock hold by",
 ]);
 
 /** True if an error of the engine, or its cause, says that a file of the store is damaged. */

@@ -62,7 +62,11 @@ async function readStoredReplicas(parts: ReplaceStoreOptions): Promise<readonly 
   const { options, directory } = parts;
   const { clock, scheduler, random, logger, platform, log: settings } = options;
   const store = await LogStore.open({
-    ...{ directory: directory.logPath, clock, scheduler, random, logger },
+    directory: directory.logPath,
+    clock,
+    scheduler,
+    random,
+    logger,
     ...(platform && { disk: platform.logDisk }),
     ...(settings?.segmentBytes !== undefined && { segmentBytes: settings.segmentBytes }),
     onDurable: () => undefined,

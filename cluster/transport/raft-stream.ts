@@ -86,7 +86,10 @@ export class DialedRaftStream implements NodeStream {
     });
     const target = { ":method": "POST", ":scheme": "http", ":path": PATHS.raft };
     this.#stream.sendHeaders({
-      ...{ ...target, ":authority": authority, ...CONTENT_TYPE, te: "trailers" },
+      ...target,
+      ":authority": authority,
+      ...CONTENT_TYPE,
+      te: "trailers",
       [HELLO_KEY]: toBase64(encodeHello(hello)),
     });
   }

@@ -22,7 +22,12 @@ export async function openObjectStores(
   const { clock, scheduler, random } = world;
   const optionsOf = (component: string) => ({
     ...options,
-    ...{ environment, clock, scheduler, random, logger: logger.child({ component }), isPaused },
+    environment,
+    clock,
+    scheduler,
+    random,
+    logger: logger.child({ component }),
+    isPaused,
     requireRestorable: requireNoUnfinishedImport,
     busyShare: () => world.cluster.busyShare?.() ?? 0,
   });

@@ -73,7 +73,9 @@ export class RollbackInvocationMover {
     }
     await this.#moveAll(passed.filter(({ id }) => !this.#results.has(id)));
     return page.map((each) => ({
-      ...{ id: each.id, target: each.target, status: each.status },
+      id: each.id,
+      target: each.target,
+      status: each.status,
       to: this.#destinationOf(each)?.id ?? null,
       ...(this.#results.get(each.id) as Result),
     }));
@@ -118,7 +120,9 @@ export class RollbackInvocationMover {
         (await discoverDeployment(this.#services, connection, this.#client));
       this.#discovered.set(to.id, discovered);
       const check = {
-        ...{ ...connection, discovered, ids: calls.map(({ id }) => id) },
+        ...connection,
+        discovered,
+        ids: calls.map(({ id }) => id),
         services: [...new Set(calls.map(({ service }) => service))],
         onReplayed: (call: ReplayedCall) => replayed.set(call.id, call),
       };

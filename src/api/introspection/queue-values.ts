@@ -34,8 +34,14 @@ export function queueStageOf({ status }: InvocationRow): (typeof QUEUE_STAGES)[n
 }
 
 export const QUEUE_ENTRY_STATUSES = [
-  ...["new", "scheduled", "started", "backing-off"],
-  ...["succeeded", "failed", "killed", "cancelled"],
+  "new",
+  "scheduled",
+  "started",
+  "backing-off",
+  "succeeded",
+  "failed",
+  "killed",
+  "cancelled",
 ];
 
 export function queueEntryStatusOf(row: InvocationRow): string {

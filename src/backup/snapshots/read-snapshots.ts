@@ -120,7 +120,10 @@ export async function rebuildLatestByListing(
   const { version, cluster_name, cluster_fingerprint, node_name } = newest.metadata;
   const { bytes: _, ...named } = newest.entry;
   return {
-    ...{ version, cluster_name, cluster_fingerprint, node_name },
+    version,
+    cluster_name,
+    cluster_fingerprint,
+    node_name,
     partition_id: partitionId,
     ...named,
     retained_snapshots: found.map(({ entry }) => entry),

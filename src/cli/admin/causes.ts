@@ -48,7 +48,12 @@ function listCommand(): Command {
     const { sentence, causes, indexing } = summary;
     const { failing_schedules, stalls = [], changes } = outlook;
     const rows = lines.map(({ fingerprint, state, count, target, trend, since, why, known }) => [
-      ...[fingerprint, state, count, target, trend, run.times.at(since)],
+      fingerprint,
+      state,
+      count,
+      target,
+      trend,
+      run.times.at(since),
       known === undefined ? why : `(known: ${known.note}) ${why}`,
     ]);
     const changed = changes.slice(0, CHANGES_SHOWN).map(({ at, text }) => [run.times.at(at), text]);

@@ -67,7 +67,11 @@ export async function replayLocally(
     const offered = target.manifest.services.map(({ name }) => name);
     await requireServicesExist(client, services?.filter((name) => !offered.includes(name)) ?? []);
     return await replayCalls({
-      ...{ target, services, ids, count, isUnfinished },
+      target,
+      services,
+      ids,
+      count,
+      isUnfinished,
       needs: (await readDeploymentDependents({ client, note }, ids))?.needs,
       replaces: await findDeploymentAt(client, deployment),
       ask: (...query) => client.rows(...query),

@@ -8,9 +8,22 @@ import { OPERATOR_EXAMPLES } from "./operator-examples.ts";
 
 /** Options that many commands share. The help lists them separately, at its end. */
 export const GENERAL_OPTIONS: ReadonlySet<string> = new Set([
-  ...["--help", "--json", "--yes", "--admin", "--auth-token", "--environment", "--address"],
-  ...["--connect-timeout", "--request-timeout", "--insecure-skip-tls-verify", "--time-format"],
-  ...["--table-style", "--verbose", "--quiet", "--watch", "--interval"],
+  "--help",
+  "--json",
+  "--yes",
+  "--admin",
+  "--auth-token",
+  "--environment",
+  "--address",
+  "--connect-timeout",
+  "--request-timeout",
+  "--insecure-skip-tls-verify",
+  "--time-format",
+  "--table-style",
+  "--verbose",
+  "--quiet",
+  "--watch",
+  "--interval",
 ]);
 
 /** Descriptions are wrapped only if at least this many columns are left for them. */

@@ -19,9 +19,15 @@ export const SELECT_SKIPPED_JOURNALS = `SELECT id FROM (SELECT id FROM sys_journ
   WHERE id IN (SELECT id FROM sys_invocation_status WHERE status = 'completed')`;
 
 export const COMPARED_CATEGORIES = [
-  ...(["started invocations", "queued calls", "delayed calls", "retained results"] as const),
-  ...(["journal entries", "state values", "promises", "rules"] as const),
-];
+  "started invocations",
+  "queued calls",
+  "delayed calls",
+  "retained results",
+  "journal entries",
+  "state values",
+  "promises",
+  "rules",
+] as const;
 
 export type ComparedCategory = (typeof COMPARED_CATEGORIES)[number];
 export type ComparedRow = Readonly<Record<string, unknown>>;

@@ -91,7 +91,9 @@ export function toRestateAttempt(
       : endsWithOpenCommand(row, journal);
   const inStep = step && `is in ${step.name ? `the step ${JSON.stringify(step.name)}` : "a step"}`;
   return {
-    ...{ id, target, journalSize: journal.length },
+    id,
+    target,
+    journalSize: journal.length,
     work: inStep ?? (waits ? undefined : "runs code outside a step"),
     wakesAtMs: open.reduce(
       (ms, each) => ("timeMs" in each ? Math.min(ms, each.timeMs) : ms),

@@ -125,7 +125,8 @@ function targetOf(
       invocationIdOfLookupKey({ kind: "workflow", workflow: service, key: key as string, scope });
   const isExclusive = type === "virtual_object" && (needsLock ?? !isShared(named, file));
   return {
-    ...{ ...named, scope },
+    ...named,
+    scope,
     serviceType: type === "virtual_object" ? "virtual-object" : type,
     handlerType: isRun ? "workflow" : isExclusive ? "exclusive" : "shared",
   };

@@ -40,8 +40,15 @@ export interface DeliveryFailure {
 /** Headers that the node sets, or that belong to a connection. */
 const RESERVED_START = /^(?:webhook|stet|proxy)-/;
 const RESERVED: ReadonlySet<string> = new Set([
-  ...["host", "connection", "keep-alive", "upgrade", "te", "trailer", "expect"],
-  ...["transfer-encoding", "content-length"],
+  "host",
+  "connection",
+  "keep-alive",
+  "upgrade",
+  "te",
+  "trailer",
+  "expect",
+  "transfer-encoding",
+  "content-length",
 ]);
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e]*$/;

@@ -63,12 +63,15 @@ export class DatabaseClient {
       // Set the address, user, password and TLS explicitly, so that `pg` does not take them from
       // the node's environment.
       const pool = new pg.Pool({
-        ...{ host, port, user, database },
+        host,
+        port,
+        user,
+        database,
         password: () => options["password"] ?? "",
         ssl: usesTls && tlsOf(settings, host),
         application_name: options["application_name"] || "stet",
         ...(options["options"] && { options: options["options"] }),
-        ...{ enableChannelBinding: usesTls && options["channel_binding"] !== undefined },
+        enableChannelBinding: usesTls && options["channel_binding"] !== undefined,
         Client: authEnforcingClientClass(settings.authentication, usesTls),
         max: CONNECTIONS_MAX,
         connectionTimeoutMillis: settings.connectMs,

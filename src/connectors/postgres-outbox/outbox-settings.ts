@@ -80,7 +80,11 @@ export function parseOutboxSettings(
     );
   }
   return {
-    ...{ ...location, tableName, table, sslMode, pollMs },
+    ...location,
+    tableName,
+    table,
+    sslMode,
+    pollMs,
     source: `${address}?table=${tableName}`,
     options: { ...rest, sslmode },
     notes: sorted.withoutEffect.map((name) => `The parameter ${name} has no effect`),

@@ -9,11 +9,20 @@ export const PEM_OPTIONS = ["sslrootcert", "sslcert", "sslkey"];
  * `outbox-parameters`. Older nodes cannot read a subscription that has any of them.
  */
 export const FORMAT_GATED_OPTIONS = [
-  ...["sslpassword", "ssl_min_protocol_version", "channel_binding", "require_auth"],
-  ...["connect_timeout", "application_name", "options"],
+  "sslpassword",
+  "ssl_min_protocol_version",
+  "channel_binding",
+  "require_auth",
+  "connect_timeout",
+  "application_name",
+  "options",
 ];
 const OPTIONS = [
-  ...["table", "password", "sslmode", ...PEM_OPTIONS, "poll.interval.ms"],
+  "table",
+  "password",
+  "sslmode",
+  ...PEM_OPTIONS,
+  "poll.interval.ms",
   ...FORMAT_GATED_OPTIONS,
 ];
 

@@ -111,10 +111,19 @@ export class SubscriptionService {
       requireCanAdd(document, { id, source }, kind);
       const epoch = this.#nextEpoch(document);
       const subscription: StoredSubscription = {
-        ...{ id, source, sink, sinkType, options: wrapSecretOptions(options), createdAtMs, epoch },
-        ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
+        id,
+        source,
+        sink,
+        sinkType,
+        options: wrapSecretOptions(options),
+        createdAtMs,
+        epoch,
+        generation: 1,
+        startOffsets: {},
+        soughtStreams: {},
         ...(start && { startOffsets: start.startOffsets, identity: start.identity }),
-        ...{ isPaused: false, pauseReason: undefined },
+        isPaused: false,
+        pauseReason: undefined,
       };
       return { epoch, subscriptions: [...document.subscriptions, subscription] };
     });

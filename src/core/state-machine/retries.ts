@@ -41,7 +41,12 @@ export function retryNow(
   const unreported = { leadership: undefined, sequence: undefined };
   turn.state.invocations.put(id, { ...status, token, retry, ...unreported });
   turn.effects.push({
-    ...{ kind: "invoke", invocationId: id, token, target, pinnedId: pin?.deploymentId, retry },
+    kind: "invoke",
+    invocationId: id,
+    token,
+    target,
+    pinnedId: pin?.deploymentId,
+    retry,
     mustAsk: hasClaims === true || isTargetLimited(turn.state.rules(), target),
     ...(isPaced && { renewedFrom: retryRangeNameOf(target.service, before, pin !== undefined) }),
   });

@@ -40,8 +40,12 @@ const MODEL_CODES = new Map<string, ProviderErrorKind>([
 ]);
 /** Other APIs have such codes too, so they count only in a model client's error. */
 const OPERATOR_CODES = new Set([
-  ...["API_KEY_INVALID", "FAILED_PRECONDITION", "OperationNotSupported"],
-  ...["billing_not_active", "invalid_api_key", "unknown_model"],
+  "API_KEY_INVALID",
+  "FAILED_PRECONDITION",
+  "OperationNotSupported",
+  "billing_not_active",
+  "invalid_api_key",
+  "unknown_model",
 ]);
 const OPERATOR_TEXTS = [
   /^(Your credit balance|You have reached your specified|This organization has been disabled)/,

@@ -67,7 +67,11 @@ function toJson(schedule: Schedule, owner: string): object {
   if ((cron === undefined) === (every === undefined))
     throw new TypeError(`${owner} needs either cron or every`);
   return {
-    ...{ name, key, scope: tenant, cron, zone },
+    name,
+    key,
+    scope: tenant,
+    cron,
+    zone,
     every: printDuration(every, "every"),
     offset: printDuration(offset, "offset"),
     jitter: printDuration(jitter, "jitter"),

@@ -48,7 +48,11 @@ export class LambdaTransportFactory {
     const { configuration, world } = this.#options;
     const { compressionThresholdBytes } = configuration.invoker;
     return new LambdaTransport({
-      ...{ arn, region, connect, clock: world.clock, scheduler: world.scheduler },
+      arn,
+      region,
+      connect,
+      clock: world.clock,
+      scheduler: world.scheduler,
       endpoint: awsEndpointOf("lambda", region, this.#host.environment),
       credentials: () => this.#credentials(region, assumeRoleArn?.reveal()),
       compressFromBytes: compression === undefined ? undefined : compressionThresholdBytes,

@@ -99,13 +99,22 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
     return certificates.current;
   };
   const authorityRenewal = openAuthorityRenewal(cluster, {
-    ...{ folder, clock, logger, isOwner, reload, renew },
+    folder,
+    clock,
+    logger,
+    isOwner,
+    reload,
+    renew,
     toolsOf: (authority) => certificates.tools.issuedBy(authority),
   });
   issuer.open({ revocations, address, reload, renewal: authorityRenewal });
   if (!isOwner) return () => revocations.close();
   const stopWatchingAuthority = watchAuthority({
-    ...{ folder, clock, scheduler, conditions, logger },
+    folder,
+    clock,
+    scheduler,
+    conditions,
+    logger,
     intervalMs: tls.refreshIntervalMs,
     catchUp: () => authorityRenewal.catchUp(),
   });

@@ -44,8 +44,17 @@ const SKEW_MS_MAX = 14 * 60_000;
 const CONFLICTS = ["ConditionNotMet", "BlobAlreadyExists", "BlobNotFound"];
 /** The headers that a Shared Key signature covers, in signing order. */
 const SIGNED_HEADERS = [
-  ...["content-encoding", "content-language", "content-length", "content-md5", "content-type"],
-  ...["date", "if-modified-since", "if-match", "if-none-match", "if-unmodified-since", "range"],
+  "content-encoding",
+  "content-language",
+  "content-length",
+  "content-md5",
+  "content-type",
+  "date",
+  "if-modified-since",
+  "if-match",
+  "if-none-match",
+  "if-unmodified-since",
+  "range",
 ];
 const ADVICE: ReadonlyMap<string, string> = new Map([
   ["ContainerNotFound", "There is no such container: create it"],
@@ -113,7 +122,10 @@ export class AzureStore extends BucketStore {
       method: "GET",
       key: "",
       query: {
-        ...{ restype: "container", comp: "list", maxresults: `${KEYS_PER_LISTING_PAGE}`, ...rest },
+        restype: "container",
+        comp: "list",
+        maxresults: `${KEYS_PER_LISTING_PAGE}`,
+        ...rest,
         ...(prefix && { prefix }),
         ...(token && { marker: token }),
       },

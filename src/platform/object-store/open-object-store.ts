@@ -88,7 +88,11 @@ function openBucket(
 ): ObjectStore | undefined {
   const { environment, clock, scheduler, random, logger } = host;
   const common: CommonBucketOptions = {
-    ...{ environment, clock, scheduler, random, logger },
+    environment,
+    clock,
+    scheduler,
+    random,
+    logger,
     retryPolicy: settings.retryPolicy,
     root: `${url.protocol}//${url.hostname}`,
     bucket: url.hostname,

@@ -158,12 +158,15 @@ export class ReplayTarget {
     const { id, target, createdAtMs, idempotencyKey, limitKey, libraryOrder } = call;
     const entries = journalWithGuardStep(call.entries, count);
     const input = {
-      ...{ target, entries, createdAtMs, randomSeed, limitKey, idempotencyKey },
-      ...{
-        traceParent: undefined,
-        pinnedDeploymentId: undefined,
-        pinnedProtocolVersion: undefined,
-      },
+      target,
+      entries,
+      createdAtMs,
+      randomSeed,
+      limitKey,
+      idempotencyKey,
+      traceParent: undefined,
+      pinnedDeploymentId: undefined,
+      pinnedProtocolVersion: undefined,
     };
     const nowMs = Date.now();
     const state = rebuildInitialState(entries);

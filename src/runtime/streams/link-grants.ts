@@ -51,8 +51,14 @@ const REQUEST_BYTES_MAX = 1024 * 1024;
 
 const OF_WORKFLOW = { workflow: "Order", key: "7", scope: "acme" };
 const OF_COMPLETION = {
-  ...{ awakeable: "sign_1…", ...OF_WORKFLOW, promise: "approval" },
-  ...{ from_body: true, max_bytes: 1000, title: "Ship order 7?", button: "OK", expires_in: "7d" },
+  awakeable: "sign_1…",
+  ...OF_WORKFLOW,
+  promise: "approval",
+  from_body: true,
+  max_bytes: 1000,
+  title: "Ship order 7?",
+  button: "OK",
+  expires_in: "7d",
 };
 /**
  * An example of the JSON parameter for each action of a signed link. A request may use only the

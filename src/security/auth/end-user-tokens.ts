@@ -21,7 +21,12 @@ export function endUserAuthenticator(
     }
     const { user, limits, rate, expiresAtMs } = grant;
     return {
-      ...{ name: nameOf(grant), proof: "signed", roles: ["end-user"], user, limits, expiresAtMs },
+      name: nameOf(grant),
+      proof: "signed",
+      roles: ["end-user"],
+      user,
+      limits,
+      expiresAtMs,
       rate: rate === undefined ? undefined : parseRate(rate),
       signer: signer && { name: signer.name, proof: "token", rate: signer.rate },
       secret: new Secret(token),

@@ -64,7 +64,9 @@ export function providerTokenAuthenticator(
   ): VerifiedIdentity => {
     const identity: VerifiedIdentity = {
       ...personOf(claims, provider.settings),
-      ...{ proof: "provider", issuer: provider.settings.issuer, secret: new Secret(token) },
+      proof: "provider",
+      issuer: provider.settings.issuer,
+      secret: new Secret(token),
       expiresAtMs: Math.floor(Number(claims["exp"]) * 1_000),
     };
     if (key.length > KEPT_LENGTH_MAX) return identity;

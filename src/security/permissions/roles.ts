@@ -41,8 +41,15 @@ export const ROLES = {
     changes: [],
     port: "ingress",
     only: [
-      ...["call", "attach", "output", "status", "cancel"],
-      ...["find_objects", "read_stream", "read_budgets", "health"],
+      "call",
+      "attach",
+      "output",
+      "status",
+      "cancel",
+      "find_objects",
+      "read_stream",
+      "read_budgets",
+      "health",
     ],
   },
   metrics: {

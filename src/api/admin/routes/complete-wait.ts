@@ -187,9 +187,11 @@ async function completeStep(
   const { index, kind } = await findStep(services, { id, step }, true);
   if (kind !== "run") throw invalidField("step", `only runs take a result, but this is ${kind}`);
   const request = {
-    ...({ kind: "resume-invocation", invocationId: id, deployment: { kind: "keep" } } as const),
+    kind: "resume-invocation",
+    invocationId: id,
+    deployment: { kind: "keep" },
     given: { index, result },
-  };
+  } as const;
   const reply = await services.partitions.request(id, request);
   if (reply.kind === "refused" && reply.reason.kind === "index-out-of-range") {
     const text =

@@ -81,7 +81,10 @@ export const replayCheckRoute = route({
       throw invalidField("services", `the deployment has ${known.join(", ")}, but no ${unknown}`);
     }
     const check = {
-      ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
+      ...target,
+      discovered,
+      count: body.sample,
+      isUnfinished: body.unfinished,
       ...(body.services && { services: body.services }),
       keepsSchedules: body.keep_schedules,
       onlyDeployment: onlyDeploymentOf(body),

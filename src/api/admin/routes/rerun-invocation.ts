@@ -90,10 +90,15 @@ export const rerunInvocationRoute = route({
     const checksAtStart = isChecked && formatAllows(services.format(), "checked-reruns");
     if (isChecked) await requireSameState(services, { id, from }, checksAtStart);
     const request = {
-      ...({ kind: "restart-invocation", invocationId: id, deployment } as const),
-      ...{ from, input, inputType, given },
+      kind: "restart-invocation",
+      invocationId: id,
+      deployment,
+      from,
+      input,
+      inputType,
+      given,
       checksState: checksAtStart ? true : undefined,
-    };
+    } as const;
     const reply = await services.partitions.request(id, request);
     const outcome = outcomeOrThrow(invocationOperationOutcome(request, reply));
     const json: RerunReply = { id: outcome.kind === "restarted" ? outcome.newInvocationId : id };

@@ -65,7 +65,10 @@ function describeCulprit(
   const because = failedTries === 0 ? "" : `; ${tries} failed`;
   return [
     plain(own.hasEnded ? "The longest part was " : "The longest part so far was "),
-    ...[...what, plain(": "), took(pathMs), plain(`${usual}${because}.`)],
+    ...what,
+    plain(": "),
+    took(pathMs),
+    plain(`${usual}${because}.`),
   ];
 }
 

@@ -157,7 +157,11 @@ export async function computeInvocationTiming(
   const triedInSteps = groups.reduce((sum, { failedTries }) => sum + failedTries, 0);
   const kept = new Set(groups.toSorted((a, b) => b.totalMs - a.totalMs).slice(0, GROUPS_MAX));
   return {
-    ...{ id, service: target.service, handler: target.handler, hasEnded, tookMs },
+    id,
+    service: target.service,
+    handler: target.handler,
+    hasEnded,
+    tookMs,
     bytes,
     groups: [
       ...outside("queue", startMs - Math.max(createdAtMs, executionTimeMs), 0),
@@ -191,7 +195,11 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
     const endMs = step === open ? nowMs : step.endMs;
     if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
     return {
-      ...{ index, kind: kind as TimeCategory, name: nameOf(step), isOpen: step === open, endMs },
+      index,
+      kind: kind as TimeCategory,
+      name: nameOf(step),
+      isOpen: step === open,
+      endMs,
       // A journal does not record when the wait for a signal began. Use the time of the preceding
       // entry, which is the latest possible start.
       startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
@@ -234,7 +242,11 @@ async function groupSteps(timed: readonly TimedStep[], failuresAt: (index: numbe
     );
     const { kind, name } = longest;
     return {
-      ...{ kind, count: steps.length, totalMs: sum(steps), pathMs: sum(onPath), longest },
+      kind,
+      count: steps.length,
+      totalMs: sum(steps),
+      pathMs: sum(onPath),
+      longest,
       name: steps.every((step) => step.name === name) ? name : stepNamePatternOf(name),
       failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
     };

@@ -107,8 +107,15 @@ function pathOf(
     const { kind, name, count, pathMs, failedTries, longest } = group;
     if (pathMs === 0) return [];
     const step: CriticalPathStep = {
-      ...{ invocation: run.id, depth, index: longest?.index ?? null, kind, name, count },
-      ...{ took_ms: pathMs, usual_ms: usualOf(group, usual) ?? null, failed_tries: failedTries },
+      invocation: run.id,
+      depth,
+      index: longest?.index ?? null,
+      kind,
+      name,
+      count,
+      took_ms: pathMs,
+      usual_ms: usualOf(group, usual) ?? null,
+      failed_tries: failedTries,
     };
     const callee = called.get(group);
     return [step, ...(callee === undefined ? [] : pathOf(callee, called, null, depth + 1))];

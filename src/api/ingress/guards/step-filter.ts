@@ -38,14 +38,19 @@ export class StepFilter {
     const name = hideSignedTokens(entry.name);
     if (isPublicHandler(this.#handlers, owner) && !this.#isOfPrivateCallee(type, entry)) {
       return {
-        ...{ ...entry, name },
+        ...entry,
+        name,
         input: input && hideSignedTokensInBytes(input),
         result: result && hideSignedTokensInBytes(result),
         failure: failure && failureWithoutTokens(failure),
       };
     }
     return {
-      ...{ ...entry, name, input: undefined, result: undefined, invocationId: undefined },
+      ...entry,
+      name,
+      input: undefined,
+      result: undefined,
+      invocationId: undefined,
       failure: failure && { ...WITHHELD, code: failure.code },
       omittedBytes: (result ?? input)?.length,
     };

@@ -29,8 +29,12 @@ export const SIGN_USER_TOKEN_ROUTE: HttpRoute = {
 };
 
 const EXAMPLE = {
-  ...{ scope: "acme", user: "ada", services: ["Chat"], keys: ["users/ada/*"] },
-  ...{ rate: "600/m", expires_in: "15m" },
+  scope: "acme",
+  user: "ada",
+  services: ["Chat"],
+  keys: ["users/ada/*"],
+  rate: "600/m",
+  expires_in: "15m",
 };
 const BODY_BYTES_MAX = 8 * 1024;
 const USER_BYTES_MAX = 200;

@@ -66,7 +66,8 @@ export async function callTool(
       operation: isWait ? INGRESS_OPERATIONS.attach : INGRESS_OPERATIONS.call,
       identity: request.pass.identity,
       address: request.exchange.connection.remoteAddress,
-      ...{ target: request.path, details: { tool: call.name } },
+      target: request.path,
+      details: { tool: call.name },
     };
     return await audit.record(event, work, (outcome) => {
       if ("error" in outcome) return auditOutcomeOf(outcome);
@@ -163,7 +164,11 @@ function contentOf(
   const parent = meta?.["traceparent"];
   const ofMessage = typeof parent === "string" ? traceContextOf(parent, "") : undefined;
   return {
-    ...{ wayIn: "http", mode: "send", payload, contentType, caller: exchange },
+    wayIn: "http",
+    mode: "send",
+    payload,
+    contentType,
+    caller: exchange,
     limitKey: limitKeyOf(request),
     headers: () => [...sent().filter(([name]) => !WITHHELD.has(name)), ...typed],
     startMs: () => undefined,

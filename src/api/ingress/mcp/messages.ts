@@ -111,7 +111,8 @@ function readRevision(body: unknown, headers: readonly string[]): string | undef
     findHeader(headers, name),
   );
   const found = classifyInboundRequest({
-    ...{ httpMethod: "POST", body },
+    httpMethod: "POST",
+    body,
     ...(stated !== undefined && { protocolVersionHeader: stated }),
     ...(method !== undefined && { mcpMethodHeader: method }),
   });

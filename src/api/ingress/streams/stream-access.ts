@@ -139,8 +139,13 @@ export class StreamAuthorizer {
     const { authorizer } = this.#options;
     const { path, address } = target;
     const request: IngressRequest = {
-      ...{ path, query: undefined, segments: [], exchange, operation },
-      ...{ pass: undefined, call: undefined },
+      path,
+      query: undefined,
+      segments: [],
+      exchange,
+      operation,
+      pass: undefined,
+      call: undefined,
     };
     const isStillValid = async () =>
       (await authorizer.peek(operation, credentialsOf(exchange, operation))) !== undefined;

@@ -43,10 +43,10 @@ const OPERATIONS: ReadonlyMap<string, Operation> = new Map([
  * content type.
  */
 const PROTECTION = [
-  ...["x-content-type-options", "nosniff"],
-  ...["content-security-policy", "sandbox; default-src 'none'"],
-  ...["cross-origin-resource-policy", "same-origin"],
-];
+  ["x-content-type-options", "nosniff"],
+  ["content-security-policy", "sandbox; default-src 'none'"],
+  ["cross-origin-resource-policy", "same-origin"],
+].flat();
 
 /**
  * The response to `HEAD` for a token that may only append to a draft (a step's uncommitted writes).

@@ -112,8 +112,18 @@ export const TIMESTAMP = arrowTimestampType("ns");
 
 const SIMPLE_TYPES: ReadonlyMap<string, ArrowType> = new Map(
   [
-    ...[NULL, BOOLEAN, UTF8, LARGE_UTF8, UTF8_VIEW, BINARY, LARGE_BINARY, DATE, TIME, INTERVAL],
-    ...[FLOAT32, FLOAT64],
+    NULL,
+    BOOLEAN,
+    UTF8,
+    LARGE_UTF8,
+    UTF8_VIEW,
+    BINARY,
+    LARGE_BINARY,
+    DATE,
+    TIME,
+    INTERVAL,
+    FLOAT32,
+    FLOAT64,
     ...[8, 16, 32, 64].flatMap((bits) => [integer(bits, true), integer(bits, false)]),
   ].map((type) => [type.name, type]),
 );

@@ -32,8 +32,11 @@ const columns = informationTable(
   "columns",
   [
     ...TABLE_NAME_COLUMNS,
-    ...(["text column_name", "uint64 ordinal_position", "text column_default"] as const),
-    ...(["text is_nullable", "text data_type"] as const),
+    "text column_name",
+    "uint64 ordinal_position",
+    "text column_default",
+    "text is_nullable",
+    "text data_type",
   ],
   all.flatMap((described) =>
     described.columns.map(({ name, type, isNullable }, index) => {

@@ -71,7 +71,8 @@ export function printFanOuts(fanOuts: readonly DescribedFanOut[], { table }: Com
     const rows = first_failures.map(({ item, id, error }) => [item, id, error.split("\n")[0]]);
     const more = (counts?.failed ?? 0) - rows.length;
     return [
-      ...["", table(["#", "FAN-OUT", "ITEMS"], [[step, name, items]])],
+      "",
+      table(["#", "FAN-OUT", "ITEMS"], [[step, name, items]]),
       ...(rows.length === 0 ? [] : ["", table(["FAILED ITEM", "INVOCATION", "ERROR"], rows)]),
       ...(more > 0 ? [`The console lists the other ${more.toLocaleString("en")}.`] : []),
     ];

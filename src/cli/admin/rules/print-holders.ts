@@ -10,8 +10,12 @@ export function renderSlotHolders(
   { table, times }: Pick<CommandRun, "table" | "times">,
 ): readonly string[] {
   const rows = holders.map(([level, { id, target, kind, since, lease_until, doing }]) => [
-    ...[level, id, target, lease_until === null ? kind : `${kind}, leased`],
-    ...[times.at(since ?? undefined), doing],
+    level,
+    id,
+    target,
+    lease_until === null ? kind : `${kind}, leased`,
+    times.at(since ?? undefined),
+    doing,
   ]);
   const head = ["LEVEL", "HELD BY", "TARGET", "AS", "SINCE", "WHICH"];
   return rows.length === 0 ? [] : ["", table(head, rows)];

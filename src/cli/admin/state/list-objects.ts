@@ -55,7 +55,8 @@ export function listObjectsCommand(): Command {
     const { fields } = list;
     // Print values as JSON, so that the string "7" differs from the number 7.
     const rows = objects.map(({ scope, key, values }) => [
-      ...[scope ?? undefined, key],
+      scope ?? undefined,
+      key,
       ...fields.map((name) => JSON.stringify(values[name] ?? null)),
     ]);
     run.report(list, () => run.table(["SCOPE", "KEY", ...fields], rows));

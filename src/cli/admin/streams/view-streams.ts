@@ -35,8 +35,13 @@ export function listStreamsCommand(): Command {
       run.table(
         ["STREAM", "STATE", "MESSAGES", "SIZE", "WAITING", "USED", "EXPIRES"],
         streams.map((each) => [
-          ...[each.stream, each.state, each.messages, formatSize(each.bytes), each.waiting],
-          ...[run.times.at(each.used_at), run.times.at(each.expires_at)],
+          each.stream,
+          each.state,
+          each.messages,
+          formatSize(each.bytes),
+          each.waiting,
+          run.times.at(each.used_at),
+          run.times.at(each.expires_at),
         ]),
       ),
     );

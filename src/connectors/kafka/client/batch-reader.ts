@@ -22,8 +22,16 @@ const HAS_APPEND_TIME = 1 << 3;
 const VERSION = 2;
 /** Byte offsets of the fields in a record batch. The batch's length counts from `lengthEnd`. */
 const AT = {
-  ...{ length: 8, lengthEnd: 12, version: 16, attributes: 21, lastOffsetDelta: 23 },
-  ...{ firstTime: 27, lastTime: 35, producerId: 43, count: 57, records: 61 },
+  length: 8,
+  lengthEnd: 12,
+  version: 16,
+  attributes: 21,
+  lastOffsetDelta: 23,
+  firstTime: 27,
+  lastTime: 35,
+  producerId: 43,
+  count: 57,
+  records: 61,
 };
 
 export interface KafkaRecord {

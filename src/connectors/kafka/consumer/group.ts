@@ -70,7 +70,11 @@ export class ConsumerGroup {
     const joined = await this.#brokers.askLeniently(
       coordinator,
       "JoinGroup",
-      ...([this.#id, sessionTimeoutMs, REBALANCE_TIMEOUT_MS, this.#member.memberId, null] as const),
+      this.#id,
+      sessionTimeoutMs,
+      REBALANCE_TIMEOUT_MS,
+      this.#member.memberId,
+      null,
       "consumer",
       [{ name: ASSIGNOR, metadata }],
     );

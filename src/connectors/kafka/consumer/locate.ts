@@ -177,8 +177,11 @@ async function move(
     // late commit may have arrived after the deletion.
     const isLate = isReplaced && topicIdOfCommit(before, metadata) !== undefined;
     return {
-      ...{ partition, standing, formerOffset: Math.max(start, highestOffset + 1) },
-      ...{ first: firsts.get(partition) ?? 0, end: ends.get(partition) ?? 0 },
+      partition,
+      standing,
+      formerOffset: Math.max(start, highestOffset + 1),
+      first: firsts.get(partition) ?? 0,
+      end: ends.get(partition) ?? 0,
       groupOffset: isLate ? undefined : offset,
     };
   });
@@ -209,7 +212,9 @@ async function move(
   if (count > all.length) starts.clear();
   const unknown = all.filter(({ partition }) => !starts.has(partition));
   return {
-    ...{ identity, startOffsets: startOffsetsOf({ identity }, starts), earlier: "void" },
+    identity,
+    startOffsets: startOffsetsOf({ identity }, starts),
+    earlier: "void",
     unknown: unknown.map(({ partition }) => partition),
     note: noteOnMove(topic, unknown[0], count),
   };

@@ -56,7 +56,9 @@ export function fetchAtOffsets(
   waitMs: number,
 ): Promise<FetchedPartition[]> {
   return fetchRecords(link.brokers, topic, {
-    ...{ positions, waitMs, readsUncommitted: readsUncommitted(link) },
+    positions,
+    waitMs,
+    readsUncommitted: readsUncommitted(link),
     partitionBytes: numberProperty(link.properties, "max.partition.fetch.bytes"),
     batchBytesMax: numberProperty(link.properties, "stet.max.batch.bytes"),
   });

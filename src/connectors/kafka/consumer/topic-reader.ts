@@ -111,8 +111,14 @@ export class TopicReader {
       const before = last ? [] : [offset - 1, offset - 2].filter((each) => each >= 0);
       const probes = [...(fingerprint ? [fingerprint.offset] : []), ...before];
       this.#cursors.set(partition, {
-        ...{ partition, offset, last, expected: fingerprint, probes },
-        ...{ end: undefined, isTaken: true, failures: 0 },
+        partition,
+        offset,
+        last,
+        expected: fingerprint,
+        probes,
+        end: undefined,
+        isTaken: true,
+        failures: 0,
       });
     }
   }

@@ -152,7 +152,12 @@ function Found({ service, list: { fields, objects, cursor }, sort }: FoundProps)
         </thead>
         <tbody>
           {objects.map((object) => (
-            <Row key={`${object.scope ?? ""}/${object.key}`} {...{ service, fields, object }} />
+            <Row
+              key={`${object.scope ?? ""}/${object.key}`}
+              service={service}
+              fields={fields}
+              object={object}
+            />
           ))}
         </tbody>
       </table>

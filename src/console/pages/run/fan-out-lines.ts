@@ -58,10 +58,17 @@ function joinItems(name: string, items: readonly Step[]): Step {
   const { index = 0, startMs = 0, works = false } = items[0] ?? {};
   const lastMs = items.reduce((last, { endMs = Infinity }) => Math.max(last, endMs), 0);
   return {
-    ...{ index, kind: "fan-out", name, startMs, works },
+    index,
+    kind: "fan-out",
+    name,
+    startMs,
+    works,
     endMs: lastMs === Infinity ? undefined : lastMs,
-    ...{ input: undefined, result: undefined, failure: undefined },
-    ...{ calledId: undefined, wakeAtMs: undefined },
+    input: undefined,
+    result: undefined,
+    failure: undefined,
+    calledId: undefined,
+    wakeAtMs: undefined,
   };
 }
 

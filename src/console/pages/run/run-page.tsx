@@ -88,7 +88,14 @@ function Run({ run, journal, example }: Pick<StepsProps, "run" | "journal" | "ex
         ) : other !== null ? (
           <CompareTable run={run} steps={steps} other={other} />
         ) : (
-          <Steps {...{ run, journal, grouped, example, travel }} usual={timing?.usual} />
+          <Steps
+            run={run}
+            journal={journal}
+            grouped={grouped}
+            example={example}
+            travel={travel}
+            usual={timing?.usual}
+          />
         )}
         <RunCards run={run} journal={journal} timing={timing} atMs={travel.atMs}>
           {hasNoSteps && <RunDetails run={run} journal={journal} />}

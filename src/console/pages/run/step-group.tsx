@@ -186,7 +186,9 @@ export function describeApproval({ kind, name, startMs, wakeAtMs }: Step): reado
     { text: "Waiting", is: "strong" },
     { text: kind === "callback" ? " for a callback" : " for an answer" },
     ...(name === "" ? [] : [{ text: ` to “${name}”`, is: "quoted" } as const]),
-    ...[{ text: ", for " }, time("since", startMs), { text: "." }],
+    { text: ", for " },
+    time("since", startMs),
+    { text: "." },
     ...(wakeAtMs === undefined
       ? []
       : [{ text: " It times out in " }, time("until", wakeAtMs), { text: "." }]),

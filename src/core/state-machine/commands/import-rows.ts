@@ -82,9 +82,16 @@ const NO_LISTENERS = { listeners: [], listenerPage: undefined, isRestricted: und
  * so that the object has the same properties as a decoded row.
  */
 const NOT_IMPORTED = {
-  ...{ traceParent: undefined, submission: undefined, lineage: undefined, senderScope: undefined },
-  ...{ checkedCommands: undefined, flow: undefined, hasClaims: undefined, seat: undefined },
-  ...{ streams: undefined, isExpiry: undefined },
+  traceParent: undefined,
+  submission: undefined,
+  lineage: undefined,
+  senderScope: undefined,
+  checkedCommands: undefined,
+  flow: undefined,
+  hasClaims: undefined,
+  seat: undefined,
+  streams: undefined,
+  isExpiry: undefined,
 };
 
 function create(turn: Turn, row: ImportedInvocation): void {

@@ -14,9 +14,14 @@ const WITHHOLD_AFTER_MS = 10 * 60_000;
 
 /** The status of an attempt that runs on another node, which alone knows the details. */
 const RUNS_ELSEWHERE: InvocationAttemptStatus = {
-  ...{ phase: "running", retryCount: 1, lastStartAtMs: undefined, nextRetryAtMs: undefined },
-  ...{ lastAttemptDeploymentId: undefined, lastAttemptServer: undefined },
-  ...{ lastFailure: undefined, lastAwaitingOn: undefined },
+  phase: "running",
+  retryCount: 1,
+  lastStartAtMs: undefined,
+  nextRetryAtMs: undefined,
+  lastAttemptDeploymentId: undefined,
+  lastAttemptServer: undefined,
+  lastFailure: undefined,
+  lastAwaitingOn: undefined,
 };
 
 /** What the other nodes run for a partition that this node leads. */

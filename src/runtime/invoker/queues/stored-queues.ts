@@ -265,8 +265,13 @@ export class StoredQueues {
 
   #add(host: InvokerHost, kind: StoredKind, to: InvocationDestination): StoredQueue {
     const queue = {
-      ...{ kind, target: to.target, pinnedId: to.pinnedId },
-      ...{ count: 0, leftInPass: 0, foundInPass: 0, passesToRecount: 0 },
+      kind,
+      target: to.target,
+      pinnedId: to.pinnedId,
+      count: 0,
+      leftInPass: 0,
+      foundInPass: 0,
+      passesToRecount: 0,
       recountAtMs: this.#options.clock.monotonicMs() + RECOUNT_MS,
     };
     const known = this.#hosts.get(host);

@@ -27,8 +27,13 @@ const VARIANTS_MAX = 64;
 const DEPTH_MAX = 64;
 export const ANY: Shape = [
   {
-    ...{ types: undefined, values: undefined, default: undefined },
-    ...{ members: new Map(), required: new Set(), others: undefined, item: undefined },
+    types: undefined,
+    values: undefined,
+    default: undefined,
+    members: new Map(),
+    required: new Set(),
+    others: undefined,
+    item: undefined,
   },
 ];
 

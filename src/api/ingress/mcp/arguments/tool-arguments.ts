@@ -64,7 +64,8 @@ function buildSignature({ service, handler }: RegisteredTool): Signature {
     : { ...root, properties: withoutBooleans(root["properties"] ?? {}) };
   const schema = {
     ...("$schema" in declared && { $schema: declared["$schema"] }),
-    ...{ type: "object", ...own },
+    type: "object",
+    ...own,
     ...(Object.keys(definitions).length > 0 && { $defs: definitions }),
   };
   return { schema, shape: takesInput ? shape : undefined, isWrapped, wasWrapped };

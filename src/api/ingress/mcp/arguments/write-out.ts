@@ -16,19 +16,43 @@ const COPIED_BYTES_MAX = 64 * 1024;
 const REFERENCE_DEPTH_MAX = 32;
 /** The value of each of these keywords is a schema, or a list of schemas. */
 const WITH_SCHEMAS = new Set([
-  ...["allOf", "anyOf", "oneOf", "not", "if", "then", "else", "contentSchema"],
-  ...["items", "prefixItems", "additionalItems", "unevaluatedItems", "contains"],
-  ...["additionalProperties", "unevaluatedProperties", "propertyNames"],
+  "allOf",
+  "anyOf",
+  "oneOf",
+  "not",
+  "if",
+  "then",
+  "else",
+  "contentSchema",
+  "items",
+  "prefixItems",
+  "additionalItems",
+  "unevaluatedItems",
+  "contains",
+  "additionalProperties",
+  "unevaluatedProperties",
+  "propertyNames",
 ]);
 /** The value of each of these keywords has a schema for each name. */
 const WITH_NAMED_SCHEMAS = new Set([
-  ...["properties", "patternProperties", "dependentSchemas", "dependencies"],
-  ...["$defs", "definitions"],
+  "properties",
+  "patternProperties",
+  "dependentSchemas",
+  "dependencies",
+  "$defs",
+  "definitions",
 ]);
 /** Only references need these keywords, and validators refuse two schemas with the same id. */
 const DROPPED = new Set([
-  ...["$schema", "$id", "id", "$anchor", "$dynamicAnchor", "$defs", "definitions"],
-  ...["$ref", "$dynamicRef"],
+  "$schema",
+  "$id",
+  "id",
+  "$anchor",
+  "$dynamicAnchor",
+  "$defs",
+  "definitions",
+  "$ref",
+  "$dynamicRef",
 ]);
 const ANNOTATION = /^(?:title|description|default|examples|deprecated|\$comment|\w+Only|x-.*)$/;
 

@@ -70,8 +70,13 @@ const PARTS: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
     ["year", "quarter", "month", "week", "day", "hour", "minute", "second"].map((x) => [x, x]),
   ),
-  ...{ millisecond: "millisecond", microsecond: "microsecond", epoch: "epoch" },
-  ...{ dow: "dow", isodow: "isodow", doy: "doy", isoyear: "isoyear" },
+  millisecond: "millisecond",
+  microsecond: "microsecond",
+  epoch: "epoch",
+  dow: "dow",
+  isodow: "isodow",
+  doy: "doy",
+  isoyear: "isoyear",
 };
 
 /**

@@ -157,7 +157,12 @@ export class LambdaTransport implements Transport {
     stream.hidesSteps = true;
     stream.isSent = true;
     const answer = await fetchWholeResponse(transport, {
-      ...{ method: "POST", path, headers: Object.entries(signed), body, signal, scheduler },
+      method: "POST",
+      path,
+      headers: Object.entries(signed),
+      body,
+      signal,
+      scheduler,
       timeoutMs: CALL_MS_MAX,
       // AWS lets a result exceed the payload limit by a few bytes.
       bodyBytesMax: LAMBDA_PAYLOAD_BYTES_MAX + 1024,
