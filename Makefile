@@ -126,7 +126,8 @@ contents = $(shell find $(1) \( -name node_modules -o -name '.?*' -o -name __pyc
   -type d -prune -o -print)
 
 .build/library: $(DECLARED_WITH) $(wildcard deploy/packages/*.js deploy/packages/library/*) \
-  $(call contents,src/libraries src/core/model cluster/base)
+  $(call contents,src/libraries src/core/model src/platform/http2-server src/platform/listener \
+    cluster/async cluster/base cluster/http2)
 	@echo "Building the library"
 	$(BUNDLE) library
 
