@@ -62,8 +62,7 @@ export function findDefects(file: string, source: string): Defect[] {
   visit(program, program, false);
 
   const lines = source.split("\n");
-  let offset = 0;
-  const lineEnds = lines.map(({ length }) => (offset += length + 1));
+  const lineEnds = [...source.matchAll(/\n|$/g)].map(({ index }) => index);
   const repeats = new Map<string, number>();
   return changes.map(([node, replacement]) => {
     const { start, end } = node;

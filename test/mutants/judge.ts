@@ -52,7 +52,7 @@ export class Judge {
     const { file, isAssertion } = failure;
     // A unit test has no clock or I/O, so only an earlier file in its process can disturb it.
     const isCertain = isAssertion && kindOf(file) === "unit" && outcome.passed.length === 0;
-    // Other tests depend on the machine's load, so they must pass now, between two failures.
+    // An integration test depends on the machine's load, so it must pass between two failures.
     if (!this.#sound.has(file) || !outcome.isReached || kindOf(file) === "integration") {
       const control = await this.#run([file], NO_DEFECT, Infinity);
       if (control.failure !== undefined) {
@@ -61,10 +61,12 @@ export class Judge {
       }
       this.#sound.add(file);
     }
-    if (!outcome.isReached) return false;
-    if (isCertain) return true;
+    if (planted === NO_DEFECT) return false;
+    if (isCertain && outcome.isReached) return true;
     const again = await this.#run([file], planted, Infinity);
-    return again.isReached && again.failure !== undefined;
+    if (!again.isReached || again.failure === undefined) return false;
+    // A failure from before the defect ran is no evidence, so this one is the first.
+    return outcome.isReached || this.#isCausedBy(planted, again.failure, again);
   }
 }
 

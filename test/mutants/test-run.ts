@@ -44,7 +44,8 @@ const IDLE_POLLS_MAX = { unit: 6, simulation: 6, integration: 150 };
 
 /** A process that waits for a busy processor or disk does not count as asleep. */
 function usageOf(group: number): { cpuSeconds: number; isAsleep: boolean } {
-  const table = execFileSync("ps", ["-A", "-o", "pgid,state,time"], { encoding: "utf8" });
+  const everyThread = process.platform === "linux" ? "-AL" : "-A";
+  const table = execFileSync("ps", [everyThread, "-o", "pgid,state,time"], { encoding: "utf8" });
   const usage = { cpuSeconds: 0, isAsleep: true };
   for (const row of table.split("\n")) {
     const [id, state = "", time = ""] = row.trim().split(/\s+/);
@@ -128,7 +129,10 @@ export async function runTests(run: TestRun): Promise<Outcome> {
     cpuBefore = cpuSeconds;
     if (file !== before) {
       cpuAtStart = cpuSeconds;
-      if (reader.outcome.passed.length > 0 && Date.now() > run.deadline) stop();
+      const { passed, failure } = reader.outcome;
+      const isOver = failure !== undefined || (passed.length > 0 && Date.now() > run.deadline);
+      // A single file gets the time to stop what it has started.
+      if (isOver && run.files.length > 1) stop();
     }
     const spins = cpuSeconds - cpuAtStart > run.cpuSecondsMax(file);
     if (spins || idlePolls > IDLE_POLLS_MAX[kindOf(file)]) {

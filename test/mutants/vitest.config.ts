@@ -36,13 +36,14 @@ const reporter: Reporter = {
     const reason = `${test?.name ?? "outside of any test"}: ${error?.message ?? "a hook fails"}`;
     report({ type: "failed", file, reason, isAssertion: error?.name === "AssertionError" });
   },
-  onTestRunEnd(_, errors) {
-    for (const { message, VITEST_TEST_PATH: path } of errors) {
-      if (typeof path !== "string") continue;
-      report({ type: "failed", file: relative(root, path), reason: message, isAssertion: false });
-    }
-  },
 };
+
+/** A reporter would learn of these errors only after the last file. */
+function onUnhandledError(error: { message: string; VITEST_TEST_PATH?: string }): void {
+  const { message, VITEST_TEST_PATH: path } = error;
+  if (path === undefined) return;
+  report({ type: "failed", file: relative(root, path), reason: message, isAssertion: false });
+}
 
 const projects = ((usual.test?.projects ?? []) as unknown as Project[]).flatMap(({ test }) => {
   const include = files.filter((file) =>
@@ -58,9 +59,15 @@ setInterval(() => {
   if (String(process.ppid) !== process.env["MUTANTS_PID"]) process.kill(-process.pid, "SIGKILL");
 }, 1000).unref();
 
-const sequence = { sequencer: AsChosen };
-
 export default {
   ...usual,
-  test: { ...usual.test, projects, reporters: [reporter], sequence, bail: 1, cache: false },
+  test: {
+    ...usual.test,
+    projects,
+    reporters: [reporter],
+    sequence: { sequencer: AsChosen },
+    onUnhandledError,
+    bail: 1,
+    cache: false,
+  },
 };
