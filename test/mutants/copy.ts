@@ -87,7 +87,7 @@ export function makeCopy(defects: readonly Defect[], sources: ReadonlyMap<string
   }
 }
 
-/** Bundles the server with its switches for integration tests, unless the last bundle still fits. */
+/** Bundles the server with its switches for integration tests, unless the last bundle fits. */
 export function buildCopy(): void {
   const digest = createHash("sha1");
   const inputs = ["{src,cluster,proto,deploy/packages}/**/*.{ts,js,json}", "package-lock.json"];

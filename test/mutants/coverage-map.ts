@@ -55,7 +55,7 @@ export class CoverageMap {
     return all.length === 0 ? undefined : Math.min(...all.map(({ seconds }) => seconds));
   }
 
-  /** Adds to what earlier runs have reached, because a defect or chance can change a test's path. */
+  /** Adds to what earlier runs reached, since a defect or chance can change a test's path. */
   record(file: string, seconds: number, indexes: ReadonlySet<number>): void {
     const test = this.#tests.get(file);
     if (test === undefined) return;

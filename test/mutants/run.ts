@@ -72,7 +72,7 @@ function recordingRun(map: CoverageMap, showsFiles: boolean): Run {
   const ownSeconds = new Map<string, number>();
   return (files, planted, deadline) => {
     if (!isBuilt && files.some((file) => kindOf(file) === "integration")) {
-      print("Building the server for integration tests");
+      print("Preparing the server for integration tests");
       buildCopy();
       isBuilt = true;
     }
