@@ -53,3 +53,14 @@ test.each([
     forgotten: tokens.forget.mock.calls.length,
   }).toEqual(expected);
 });
+
+test("outcomes and a worker's leaving pass through", async () => {
+  const { peer, handlers, stream, mint } = start();
+  const { onLeaving } = Object.assign(handlers, { onLeaving: vi.fn() });
+  await mint();
+
+  stream.noteOutcome?.("broken");
+  peer.stream.leave();
+
+  expect([peer.stream.outcomes, onLeaving.mock.calls.length]).toEqual([["broken"], 1]);
+});

@@ -20,6 +20,7 @@ class FakeStream implements RequestStream {
   readonly handlers: StreamHandlers;
   readonly calls: string[] = [];
   readonly bufferedBytes = 0;
+  readonly noteOutcome = vi.fn();
   isFlowing = true;
 
   constructor(handlers: StreamHandlers) {
@@ -162,4 +163,25 @@ test("only the worker that has taken a request is reported as leaving", () => {
   for (const { tries } of [taken, refused]) tries.at(-1)?.handlers.onHead(200, new Map());
 
   expect([taken.heard, refused.heard]).toEqual([["200", "leaving"], ["200"]]);
+});
+
+test.each([
+  ["STREAM_REFUSED", [["refused"]]],
+  ["GOAWAY", []],
+] as const)("%s counts against the worker as %j", (code, outcomes) => {
+  const { tries, refuse } = start();
+
+  refuse(code);
+
+  expect(tries[0]?.noteOutcome.mock.calls).toEqual(outcomes);
+});
+
+test("a request that was reset hears nothing of a leaving worker", () => {
+  const { stream, tries, heard } = start();
+  tries[0]?.handlers.onLeaving?.();
+
+  stream.reset();
+  tries[0]?.handlers.onHead(200, new Map());
+
+  expect(heard).not.toContain("leaving");
 });

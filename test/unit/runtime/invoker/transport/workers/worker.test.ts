@@ -136,3 +136,76 @@ test("the table forgets workers that are gone, and stays bounded", () => {
   for (let index = 0; index < 5_000; index++) table.named(`${index}`, undefined, 700_000);
   expect(table.list(700_000).length).toBeLessThanOrEqual(1_000);
 });
+
+/** Each letter is a success, a failure, the beginning of a call, or a wait of 15 s. */
+function after(history: string): Worker {
+  const { worker } = start();
+  for (const letter of history) {
+    if (letter === "w") nowMs += 15_000;
+    else if (letter === "b") worker.begin();
+    else worker.noteOutcome(letter === "f" ? "failed" : undefined);
+  }
+  return worker;
+}
+
+test.each([
+  ["s", 0, false],
+  ["f", 1, true],
+  ["sf", 0.5, true],
+  ["ssf", 1 / 3, true],
+  ["ssssf", 0.25, false],
+  ["fs", 0.5, true],
+  ["wfw", 0.5, true],
+  ["fwb", 1, true],
+  ["wfws", 0.25, false],
+  ["fwf", 1, true],
+  ["fswf", 0.5, true],
+  ["fwwwwws", 1 / 64, false],
+  ["fwwwwwws", 0, false],
+])("after %s, the failure rate is %d, and sickness is %s", (history, rate, isSick) => {
+  const worker = after(history);
+
+  expect([worker.failureRate(nowMs), worker.isSick]).toEqual([expect.closeTo(rate, 8), isSick]);
+});
+
+test("a worker counts its outcomes, and keeps 200 characters of its last failure", () => {
+  const worker = after("sf");
+
+  worker.noteOutcome("x".repeat(205));
+  worker.noteOutcome(undefined);
+
+  const lastFailure = `${"x".repeat(200)}… (5 more characters)`;
+  expect(worker.counts).toMatchObject({ calls: 4, failures: 2, lastFailure });
+});
+
+test("a call that stays with its worker does not change whose turn it is", () => {
+  const fleet = [{ worker: after("b") }, { worker: after("b") }] as const;
+
+  fleet[0].worker.passTo(fleet[0].worker);
+
+  expect(chooseWorker(fleet, nowMs)).toBe(fleet[0]);
+});
+
+test("a worker is less new with each of its first ten seconds", () => {
+  nowMs = 1_000;
+  const { worker } = start();
+
+  expect([1_000, 3_500, 11_000, 20_000].map((atMs) => worker.newness(atMs))).toEqual([
+    1, 0.75, 0, 0,
+  ]);
+});
+
+test.each([
+  ["a new worker", "", 3, 10, true],
+  ["a new worker", "", 4, 10, false],
+  ["one that fails a quarter", "wsssf", 2, 9, true],
+  ["one that fails a quarter", "wsssf", 3, 9, false],
+])(
+  "%s (%s) with %i calls is preferred to a sound one with %i: %s",
+  (_, history, own, other, is) => {
+    const fleet = [{ worker: after("w") }, { worker: after(history) }] as const;
+    [fleet[0].worker.openCalls, fleet[1].worker.openCalls] = [other, own];
+
+    expect(chooseWorker(fleet, nowMs)).toBe(fleet[is ? 1 : 0]);
+  },
+);
