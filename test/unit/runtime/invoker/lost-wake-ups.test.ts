@@ -93,3 +93,22 @@ test("the first replay that waits for a deployment does not fit", () => {
 
   fc.assert(property, RUNS);
 });
+
+test("each queue shows a wake-up that was lost, also beside a waiter that cannot start", () => {
+  const quota = new SlotQuota(2, () => 1);
+  const [large, replays] = [new MemoryBudget(60, 10), new SharedBudget(10, 1)];
+  const links = { line: undefined, before: undefined, behind: undefined };
+  const [share] = ["a", "b", "a", "b"].map((service) => {
+    quota.acquire({ service, partitionId: 0, start() {}, ...links });
+    large.takeLarge(10, { onMemory() {} });
+    return replays.request(service, 10);
+  });
+  const queues = [quota, large, replays];
+  for (const queue of queues) queue.wake = () => {};
+
+  quota.release("a");
+  large.releaseLarge(10);
+  share?.free();
+
+  expect(queues.map(({ hasLostWakeUp }) => hasLostWakeUp)).toEqual([true, true, true]);
+});

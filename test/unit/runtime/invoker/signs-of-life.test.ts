@@ -76,3 +76,29 @@ test.each([
 
   expect([beat(), append(0)]).toEqual([state, state]);
 });
+
+test("a node answers for its own tokens and for drafts of its attempt, and for nothing else", () => {
+  const { node, invocationId, append } = atStep();
+  const sources = { random: { nextBytes: randomBytes, nextBelow: () => 0 }, clock: node.clock };
+  const [own, other] = [
+    new SignsOfLife(sources, (id) => node.invoker.streamOf(id)),
+    new SignsOfLife(sources, () => undefined),
+  ];
+  const tokens = [other.tokenOf(DEPLOYMENT), "short", `${own.tokenOf(DEPLOYMENT)}x`];
+  node.pass(10_000);
+
+  expect(tokens.map((token) => own.take({ invocationId, attempt: 1, token }))).toEqual([
+    undefined,
+    undefined,
+    "ended",
+  ]);
+  expect([append(10_009), append(10_011), other.take({ invocationId, draftAgeMs: 0 })]).toEqual([
+    "running",
+    undefined,
+    undefined,
+  ]);
+});
+
+test("a draft may be as old as its attempt", () => {
+  expect(atStep().append(0)).toBe("running");
+});

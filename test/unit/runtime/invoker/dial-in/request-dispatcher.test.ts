@@ -75,3 +75,16 @@ test("a process whose calls fail gets no more, and all are listed", async () => 
     { name: "b", state: "new", openCalls: 7, failures: 0 },
   ]);
 });
+
+test("a process without an idle stream gets no request, and stays until its last has ended", () => {
+  const { line } = lineWith({ a: 1, b: 3 });
+  expect([1, 2, 3, 4].map(() => line.give(exchange()))).toEqual([true, true, true, true]);
+
+  for (const process of ["a", "b"]) line.release(process);
+  void line.take("c", NEVER);
+
+  expect([line.isBusy, line.workers()]).toMatchObject([
+    true,
+    [{ name: "b", openCalls: 2 }, { name: "c" }],
+  ]);
+});

@@ -11,6 +11,7 @@ import {
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { CallResolver } from "#runtime/invoker/execution/call-resolver";
 import { FakeSchema, OBJECT, SERVICE, WORKFLOW } from "../fake-node.ts";
+import { stub } from "../parts.ts";
 
 const PLAIN: CallRequest = {
   service: "Svc",
@@ -227,4 +228,26 @@ describe("attach and output", () => {
 
     expect(parseInvocationId(id ?? "")).toMatchObject({ ok: true });
   });
+});
+
+test.each([
+  ["Svc", "h", "ann"],
+  ["Svc", "other", undefined],
+  ["Other", "h", undefined],
+])("a call of Svc/h by %s/%s joins the group of the end user %s", (service, handler, user) => {
+  const schema = new FakeSchema();
+  const plain = schema.resolveHandler("Svc", "h");
+  const flow = { group: { policy: { mode: "debounce" } } };
+  Object.assign(schema, { resolveHandler: () => ({ ...plain, flow }) });
+  const random = { nextBelow: () => 0, nextBytes: (count: number) => new Uint8Array(count) };
+  const resolver = new CallResolver(
+    stub({ schema: () => schema, clock: { nowMs: () => 1 }, random, features: {} }),
+  );
+  const caller = { target: { service, handler, scope: undefined }, user: "ann" };
+
+  const resolved = resolver.resolve(stub({ kind: "call", request: PLAIN }), caller);
+
+  expect(resolved.ok && resolved.command.kind === "call" && resolved.command.call.flow?.user).toBe(
+    user,
+  );
 });

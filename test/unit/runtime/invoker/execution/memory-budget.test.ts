@@ -46,3 +46,11 @@ describe("room for large messages", () => {
     expect(granted).toEqual(["small"]);
   });
 });
+
+test("bytes that have not arrived may fill a 32nd of the budget", () => {
+  const budget = new MemoryBudget(3_200);
+
+  budget.change(60);
+
+  expect([budget.canSpare(40), budget.canSpare(41)]).toEqual([true, false]);
+});

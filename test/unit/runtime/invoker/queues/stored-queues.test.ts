@@ -1,9 +1,12 @@
 // Method: an invoker with a hand-driven clock and transport; the test plays the leader's passes.
 // `simulation/outage.test.ts` has real leaders.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { InvocationId } from "#core/model/index";
+import type { InvocationHandover } from "#runtime/invoker/index";
+import { StoredQueues } from "#runtime/invoker/queues/stored-queues";
 import { DEPLOYMENT, FakeNode, OBJECT, SERVICE } from "../fake-node.ts";
 import { answer, Outage } from "../outage.ts";
+import { activeWith, fakeTime, GRANT, ID, stub } from "../parts.ts";
 
 /** One invocation runs, four wait in memory, and two in the store. */
 function overfill() {
@@ -80,4 +83,115 @@ test("invocations that hold the slots of a limit get further room, which has a b
 
   expect(ids.filter((id) => invoker.has(id))).toEqual(ids.slice(0, 4));
   expect([3, 4].map((index) => invoker.stored.isOwnGrant(node, index))).toEqual([false, true]);
+});
+
+const EMPTY = { ready: 0, held: 0, asking: 0, waitingMax: 4 };
+const WAITS = { waitsForLimits: true };
+const ASKS = { mustAsk: true };
+
+/** Returns the queues alone, beside so many invocations in memory. */
+function beside(given: Partial<typeof EMPTY>) {
+  const [time, load, { host }] = [fakeTime(), { ...EMPTY, ...given }, activeWith()];
+  const stored = new StoredQueues({
+    ...time,
+    limits: load,
+    countReady: () => load.ready,
+    countHeld: () => load.held,
+  });
+  const asking = Array.from({ length: load.asking }, () =>
+    activeWith({ host, limits: { isAsking: true } }),
+  );
+  for (const active of asking) stored.noteAsking(active);
+  const offer = (fields: Partial<InvocationHandover> = {}) =>
+    stored.keeps(host, stub({ target: SERVICE, ...fields }));
+  const counts = () => stored.all().map(({ kind, count }) => `${count} ${kind}`);
+  return { ...time, load, host, stored, asking, offer, counts };
+}
+
+test.each<[Partial<typeof EMPTY>, Partial<InvocationHandover>, string[]]>([
+  [{ ready: 2, held: 1, asking: 8 }, {}, []],
+  [{ ready: 2, held: 2 }, {}, ["1 slot"]],
+  [{ ready: 4 }, { isFromPass: true }, ["1 slot"]],
+  [{ ready: 4 }, { renewedFrom: "range" }, []],
+  [{ ready: 7, asking: 7 }, ASKS, []],
+  [{ ready: 8 }, ASKS, ["1 admitted"]],
+  [{ asking: 8 }, ASKS, ["1 admitted"]],
+  [{ asking: 1_111, waitingMax: 600 }, ASKS, []],
+  [{ asking: 1_112, waitingMax: 600 }, ASKS, ["1 admitted"]],
+  [{ ready: 8, asking: 3 }, WAITS, []],
+  [{ asking: 4 }, WAITS, ["1 limits"]],
+  [{}, { ...WAITS, isFromPass: true }, ["1 limits"]],
+])("beside %j, a handover with %j leaves %j in the store", (load, handover, expected) => {
+  const { offer, counts } = beside(load);
+
+  expect([offer(handover), counts()]).toEqual([expected.length > 0, expected]);
+});
+
+test.each([
+  [1, "1 slot"],
+  [2, "2 slot"],
+])("while one is stored, a new invocation beside %i of four makes it %s", (ready, count) => {
+  const { offer, load, counts } = beside({ ready: 4 });
+  offer();
+
+  load.ready = ready;
+  offer();
+
+  expect(counts()).toEqual([count]);
+});
+
+test.each([
+  [{}, 3, 8, true],
+  [{}, 4, 0, false],
+  [ASKS, 7, 7, true],
+  [ASKS, 7, 8, false],
+  [WAITS, 0, 4, false],
+])(
+  "the scan for %j goes on beside %i ready and %i asking ones: %s",
+  (handover, ready, asking, goesOn) => {
+    const { offer, load, stored, host } = beside({ ready: 8, asking });
+    offer(handover);
+
+    load.ready = ready;
+
+    expect(stored.wantsMore(host)).toBe(goesOn);
+  },
+);
+
+test("asking retries leave memory beyond the bound, once their reports are applied", () => {
+  const { stored, asking, counts } = beside({ asking: 6 });
+  const others = [activeWith(), activeWith({ limits: { isAsking: true }, unappliedReports: 1 })];
+
+  const evicted = [...others, ...asking.slice(0, 3)].map((active) => {
+    const evicts = stored.evicts(active);
+    stored.endAsking(active);
+    return evicts;
+  });
+
+  expect([evicted, counts()]).toEqual([[false, false, true, true, false], ["2 limits"]]);
+});
+
+test("those that wait for their limits are recounted each minute", () => {
+  const { stored, host, offer, pass } = beside({ asking: 4 });
+  offer(WAITS);
+
+  for (let minute = 0; minute < 2; minute++) {
+    pass(59_999);
+    expect(stored.wantsMore(host)).toBe(false);
+    pass(1);
+    expect(stored.wantsMore(host)).toBe(true);
+    stored.endPass(host);
+  }
+});
+
+test("a grant reads its invocation, and a queue that this empties is scanned", () => {
+  const { stored, host, offer, counts } = beside({ asking: 4 });
+  const read = vi.fn(() => offer({ isGranted: true, grant: GRANT }));
+  for (const target of [SERVICE, OBJECT]) offer({ ...WAITS, target, isFromPass: true });
+  stored.setReader(host, read);
+
+  stored.wake(host, ID, GRANT);
+
+  expect([read.mock.calls, counts()]).toEqual([[[ID]], ["0 limits", "1 limits"]]);
+  expect([stored.isOwnGrant(host, GRANT.index), stored.wantsMore(host)]).toEqual([true, true]);
 });

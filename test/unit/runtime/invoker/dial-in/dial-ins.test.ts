@@ -1,0 +1,81 @@
+import { setImmediate as turn } from "node:timers/promises";
+import { beforeAll, expect, test, vi } from "vitest";
+import { loadProtobufCodecs } from "#core/messages/message";
+import { type DialInPart, DialIns, dialInPartCodec } from "#runtime/invoker/index";
+
+beforeAll(loadProtobufCodecs);
+
+function start() {
+  const dialIns = new DialIns();
+  const transport = dialIns.transportTo("away");
+  const handlers = { onHead() {}, onData() {}, onEnd() {}, onError() {}, onLeaving: vi.fn() };
+  const connection = new AbortController();
+  let next = Promise.withResolvers<IteratorResult<Uint8Array>>();
+  /** Resolves with the number of parts that the handlers have got. */
+  const dial = async () => {
+    const answers = { next: () => next.promise };
+    let count = 0;
+    for await (const _ of dialIns.carry({ name: "away", process: "" }, answers, connection.signal))
+      count++;
+    return count;
+  };
+  const send = (part: DialInPart) => {
+    next.resolve({ value: dialInPartCodec.encode(part) });
+    next = Promise.withResolvers();
+    return turn();
+  };
+  const call = () => turn(transport.open({ method: "POST", path: "/", headers: [] }, handlers));
+  return { dialIns, transport, handlers, connection, dial, send, call };
+}
+
+test.each([
+  [{}, ["(unnamed) new"], 0],
+  [{ isLeaving: true }, ["(unnamed) leaving"], 1],
+  [{ isEnd: true }, [], 0],
+  ["a disconnect", ["(unnamed) down"], 0],
+  ["a close", [], 0],
+] as const)("after %j in a response, the workers are %j", async (event, listed, leavings) => {
+  const { transport, handlers, connection, dial, send, call } = start();
+  void dial();
+  await call();
+  await send({ head: { status: 200 } });
+
+  if (event === "a disconnect") await turn(connection.abort());
+  else if (event === "a close") await turn(await transport.close());
+  else await send(event);
+
+  expect(
+    transport
+      .stats()
+      .workers?.()
+      .map(({ name, state }) => `${name} ${state}`),
+  ).toEqual(listed);
+  expect(handlers.onLeaving).toHaveBeenCalledTimes(leavings);
+});
+
+test("a request counts as queued until a stream takes it, or it is reset", async () => {
+  const { transport, dial, call } = start();
+  const requests = [await call(), await call(), await call(), await call()];
+
+  requests[0]?.reset();
+  void dial();
+
+  expect(transport.stats()).toMatchObject({ streamsActive: 1, streamsQueued: 2 });
+  expect(transport.stats().workers?.()).toMatchObject([{ openCalls: 1 }]);
+  await transport.close();
+});
+
+test.each(["retires", "disconnects before", "disconnects after"])(
+  "no stream waits if a side %s",
+  async (does) => {
+    const { dialIns, transport, connection, dial } = start();
+    if (does === "retires") dialIns.retire();
+    if (does === "disconnects before") connection.abort();
+
+    const parts = dial();
+    if (does === "disconnects after") connection.abort();
+
+    expect([dialIns.isConnected("away"), transport.stats().workers?.()]).toEqual([false, []]);
+    expect(await parts).toBe(0);
+  },
+);

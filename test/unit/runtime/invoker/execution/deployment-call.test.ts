@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import { Secret } from "#base/secret";
+import {
+  AttemptRequestBuilder,
+  type AttemptRequestInfo,
+} from "#runtime/invoker/execution/deployment-call";
+import { DEPLOYMENT, FakeSchema, SERVICE } from "../fake-node.ts";
+import { ID, type Some, stub } from "../parts.ts";
+
+const HEARTBEAT = "stet-heartbeat: for dp_1a";
+
+test.each<[Some<AttemptRequestInfo>, string[]]>([
+  [{ number: 1, lostCount: 0 }, [HEARTBEAT]],
+  [{ number: 2, lostCount: 1 }, [HEARTBEAT, "stet-attempt: 2", "stet-lost-attempts: 1"]],
+  [{ number: 2, deployment: { isBuiltIn: true } }, []],
+  [
+    { deployment: { additionalHeaders: [["stet-heartbeat", new Secret("own")]] } },
+    ["stet-heartbeat: own"],
+  ],
+  [
+    { refusedPermits: { names: ["inv_a.12"], failure: { message: "é", metadata: [["a", "b"]] } } },
+    [HEARTBEAT, 'stet-refused-permits: {"permits":[12],"message":"\\u00e9","metadata":{"a":"b"}}'],
+  ],
+])("an attempt with %j has the headers %j", (info, expected) => {
+  const builder = new AttemptRequestBuilder({
+    clusterName: "c",
+    heartbeatTokenOf: (id) => `for ${id}`,
+  });
+  const deployment = { ...new FakeSchema().deployment(DEPLOYMENT), ...info.deployment };
+
+  const { staticHeaders = [], headers } = builder.requestOf(
+    stub({ version: 7, invocationId: ID, target: SERVICE, ...info, deployment }),
+  );
+
+  const lines = [...staticHeaders, ...headers].map((header) => header.join(": "));
+  expect(lines.filter((line) => line.startsWith("stet-"))).toEqual(expected);
+});

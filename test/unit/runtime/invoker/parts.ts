@@ -1,0 +1,61 @@
+/** Builds what a single module of the invoker takes, for tests that run it without the others. */
+import type { InvocationId, LimitGrant } from "#core/model/index";
+import { ActiveInvocation } from "#runtime/invoker/active-invocation";
+import { Deadlines } from "#runtime/invoker/deadlines";
+import { DEPLOYMENT, FakeNode, SERVICE } from "./fake-node.ts";
+
+/** A part of a type, at every depth. */
+export type Some<T> = T extends string | ((...args: never[]) => unknown)
+  ? T
+  : { -readonly [Key in keyof T]?: Some<T[Key]> | undefined };
+
+export const ID = "inv_a" as InvocationId;
+export const OTHER_ID = "inv_b" as InvocationId;
+export const GRANT: LimitGrant = {
+  index: 5,
+  atMs: 0,
+  askNumber: undefined,
+  owesReport: false,
+  backOffOn: [],
+};
+
+/** Passes the fields that a module reads for the whole object. */
+export function stub<T>(fields: NoInfer<Some<T>>): T {
+  return fields as T;
+}
+
+/** Returns an invocation of `SERVICE` in partition 0, which has last run on `DEPLOYMENT`. */
+export function activeWith(fields: Some<ActiveInvocation> = {}): ActiveInvocation {
+  const handover = { invocationId: ID, token: 1, target: SERVICE };
+  const active = new ActiveInvocation(stub({}), stub({ partitionId: 0 }), handover);
+  Object.assign(active, { lastDeploymentId: DEPLOYMENT }, fields);
+  return active;
+}
+
+/** Returns timers that the test drives. The monotonic clock starts at `MONOTONIC_MS`. */
+export function fakeTime() {
+  const node = new FakeNode();
+  node.nowMs = NOW_MS;
+  const { clock, scheduler } = node;
+  const pass = (durationMs: number) => node.pass(durationMs);
+  /** Lets time pass in steps, between which promises settle. */
+  const passSlowly = async (durationMs: number, stepMs = durationMs) => {
+    await new Promise(setImmediate);
+    for (let leftMs = durationMs; leftMs > 0; leftMs -= stepMs) {
+      pass(stepMs);
+      await new Promise(setImmediate);
+    }
+  };
+  const elapsedMs = () => node.nowMs - NOW_MS;
+  return {
+    clock,
+    scheduler,
+    deadlines: new Deadlines(clock, scheduler),
+    pass,
+    passSlowly,
+    elapsedMs,
+  };
+}
+
+export const NOW_MS = 1_100_000;
+export const MONOTONIC_MS = 100_000;
