@@ -5,6 +5,7 @@ import {
   DEFAULT_RETRY_POLICY,
   decideRetry,
   RETRY_DELAY_MS_MAX,
+  skipAttempts,
 } from "#runtime/invoker/retries/retry-policy";
 
 const NO_JITTER = { nextBelow: () => 0, nextBytes: () => new Uint8Array(0) };
@@ -106,3 +107,19 @@ test("retries without a delay are made at once, then ever later", () => {
   expect(delayOf(1_000_000, 0)).toMatchObject({ delayMs: 100 });
   expect(delayOf(1_000_000, 5000)).toMatchObject({ delayMs: 5000 });
 });
+
+test.each([
+  [{ maxAttempts: 3 }, 0, 0],
+  [{ maxAttempts: 5 }, 2, 6_900],
+  [{ maxAttempts: 7, maxIntervalMs: 4_000 }, 4, 16_100],
+  [{ maxAttempts: 23, initialIntervalMs: 0 }, 20, 23],
+  [{ maxAttempts: undefined }, 1_256, 86_390_300],
+])(
+  "after two failures, a policy with %j skips %i attempts in %i ms, within a day",
+  (fields, count, ms) => {
+    expect(skipAttempts({ ...DEFAULT_RETRY_POLICY, ...fields }, 2)).toEqual({
+      count,
+      durationMs: expect.closeTo(ms),
+    });
+  },
+);

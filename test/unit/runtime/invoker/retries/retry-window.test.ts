@@ -3,8 +3,11 @@
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { parseRetryRange } from "#core/model/index";
+import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
+import { RetryWindow } from "#runtime/invoker/retries/retry-window";
 import { DEPLOYMENT, FakeNode, type FakeStream, SERVICE } from "../fake-node.ts";
 import { answer, Outage } from "../outage.ts";
+import { activeWith, type Some } from "../parts.ts";
 
 const STEP_MS = 50;
 const INITIAL = 128;
@@ -100,4 +103,77 @@ test("slow stored calls that ask their limit start gradually too, and keep start
 
   expect(startedBy.get(1_000)).toBeLessThan(1_500);
   expect(startedBy.get(3_000)).toBeGreaterThan(3_000);
+});
+
+const RETRIES = {
+  unsent: {},
+  sent: { stream: {} },
+  begun: { stream: { hasHead: true } },
+  answered: { answeredAtMs: 1 },
+  failed: { phase: "recording" },
+  asking: { phase: "backing-off", limits: { isAsking: true } },
+} satisfies Record<string, Some<ActiveInvocation>>;
+type Counts = Partial<Record<keyof typeof RETRIES, number>>;
+
+function fill(window: RetryWindow, counts: Counts): RetryWindow {
+  for (const [kind, count] of Object.entries(counts))
+    for (let index = 0; index < count; index++)
+      window.add(activeWith(RETRIES[kind as keyof Counts]));
+  return window;
+}
+
+test.each<[Counts, number, number]>([
+  [{ sent: 7 }, 500, 1],
+  [{ sent: 8 }, 499, 0],
+  [{ sent: 8 }, 500, 512],
+  [{ sent: 4, unsent: 4 }, 500, 508],
+  [{ sent: 3, unsent: 5 }, 500, 0],
+  [{ sent: 8, failed: 1 }, 500, 0],
+  [{ sent: 8, asking: 1 }, 500, 512],
+  [{ answered: 7, failed: 1 }, 0, 56],
+  [{ answered: 1, sent: 15 }, 500, 9],
+  [{ unsent: 2, answered: 1, sent: 13 }, 500, 510],
+  [{ unsent: 2, answered: 1, sent: 14 }, 500, 8],
+  [{ begun: 2, answered: 1, sent: 13 }, 500, 11],
+  [{ sent: 8, answered: 4, failed: 1 }, 500, 512],
+  [{ sent: 8, answered: 3, failed: 1 }, 500, 0],
+])(
+  "a window of eight with the retries %j has, after %i ms, room for %i",
+  (counts, afterMs, room) => {
+    const window = new RetryWindow(8);
+    expect(window.room(1_000, 8)).toBe(0);
+
+    expect(fill(window, counts).room(1_000 + afterMs)).toBe(room);
+  },
+);
+
+test("a failure holds the window back for one period", () => {
+  const window = fill(new RetryWindow(8), { sent: 8, failed: 1 });
+
+  expect([1_000, 1_500, 1_999, 2_000].map((atMs) => window.room(atMs))).toEqual([0, 0, 0, 512]);
+});
+
+test.each([
+  [512, 0, 8],
+  [513, 49, -505],
+  [513, 50, 8],
+])("a window with %i retries is checked again after %i ms: room for %i", (begun, afterMs, room) => {
+  const window = new RetryWindow(8);
+  window.room(1_000, 8);
+
+  expect(fill(window, { begun }).room(1_000 + afterMs)).toBe(room);
+});
+
+test.each<[Some<ActiveInvocation>, number, boolean]>([
+  [RETRIES.begun, 0, true],
+  [RETRIES.sent, 1_499, false],
+  [RETRIES.sent, 1_500, true],
+  [{ ...RETRIES.begun, startedAtMs: -1 }, 0, false],
+  [{ stream: { isGatewayError: true } }, 1_500, false],
+])("a retry with %j has reached its deployment after %i ms: %s", (fields, nowMs, has) => {
+  const window = fill(new RetryWindow(8), { unsent: 1 });
+
+  window.add(activeWith(fields));
+
+  expect(window.hasReached(0, nowMs)).toBe(has);
 });
