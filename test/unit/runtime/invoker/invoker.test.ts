@@ -304,3 +304,22 @@ test("the watchdog sees all queues", () => {
 
   expect(names).toEqual(["slots", "retries", "large-messages", "short-replays", "long-replays"]);
 });
+
+test("a closed invoker logs the failures that it has only counted, and stops probing", async () => {
+  const [warn, probe] = [vi.fn(), vi.fn(async () => true)];
+  const { node, invoker, invoke, retryIn } = start({
+    logger: stub({ warn, info() {}, debug() {} }),
+    probe,
+  });
+  const suspicion = stub<StoredRetry["suspicion"]>({ losses: 2, lifetimeMs: 0 });
+  for (let count = 0; count < 30; count++) {
+    invoke({ retry: retryIn(0, { suspicion, budgetUsed: 0 }) });
+    node.stream.fail("CONNECT_FAILED");
+  }
+
+  invoker.close();
+  await new Promise(setImmediate);
+
+  expect(warn).toHaveBeenLastCalledWith("Attempts keep failing", expect.anything());
+  expect([probe.mock.calls.length, invoker.nextDeadlineMs()]).toEqual([1, undefined]);
+});

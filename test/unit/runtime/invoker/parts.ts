@@ -7,7 +7,7 @@ import { DEPLOYMENT, FakeNode, SERVICE } from "./fake-node.ts";
 /** A part of a type, at every depth. */
 export type Some<T> = T extends string | ((...args: never[]) => unknown)
   ? T
-  : { -readonly [Key in keyof T]?: Some<T[Key]> | undefined };
+  : { [Key in keyof T]?: Some<T[Key]> | undefined };
 
 export const ID = "inv_a" as InvocationId;
 export const OTHER_ID = "inv_b" as InvocationId;

@@ -77,7 +77,7 @@ test.each([
   expect([beat(), append(0)]).toEqual([state, state]);
 });
 
-test("a node answers for its own tokens and for drafts of its attempt, and for nothing else", () => {
+test("a node answers only for its own tokens, and for drafts of its attempt", () => {
   const { node, invocationId, append } = atStep();
   const sources = { random: { nextBytes: randomBytes, nextBelow: () => 0 }, clock: node.clock };
   const [own, other] = [

@@ -64,7 +64,7 @@ test.each<[string, Act, endMs: number, resetMs: number]>([
   expect([states, stream.mayStillRun]).toEqual([["open", "ended", "ended", "reset"], false]);
 });
 
-test("silence counts from the request, from each message to the handler, and from the half-close", () => {
+test("silence counts from the request, each message to the handler, and the half-close", () => {
   const node = new FakeNode();
   const stream = node.invoker.streamOf(node.invoke()) as AttemptStream;
   const acts = [
@@ -158,3 +158,13 @@ test.each(["before", "after"])(
     expect(invoker.nextDeadlineMs()).toBeUndefined();
   },
 );
+
+test("late progress of a replay does not extend the grace period of an abandoned stream", () => {
+  const { node, peer, stream } = start();
+  stream.abandon();
+
+  stream.onReplayProgress();
+  node.pass(5_000);
+
+  expect(peer.isReset).toBe(true);
+});

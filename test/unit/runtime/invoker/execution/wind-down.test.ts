@@ -151,7 +151,7 @@ test.each<[number, Some<AttemptStream>, number, number]>([
   },
 );
 
-test("a round ends with its attempts, and further ones wait for steps that have begun since", async () => {
+test("a round ends with its attempts, and further ones wait for later steps", async () => {
   const active = running(IN_STEP);
   const { stop, passSlowly, stopping } = start(active, activeWith());
   const result = stop(10_000);
@@ -176,7 +176,7 @@ test("a stop withholds messages after five seconds", async () => {
   expect(askToSuspend.mock.calls.map(([{ withholds }]) => withholds)).toEqual([false, false, true]);
 });
 
-test("the log names ten invocations with ten steps, after a second and then every ten", async () => {
+test("the log names ten calls with ten steps, after a second and then every ten", async () => {
   const stepNames = ["x".repeat(102), ...Array(10).fill("a")];
   const { stop, passSlowly, info } = start(
     ...Array.from({ length: 11 }, () => running({ ...IN_STEP, stepNames })),

@@ -191,7 +191,7 @@ describe.each([
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  test("reports a GOAWAY to the open calls of that connection, and closes it after them", async () => {
+  test("reports a GOAWAY to the calls of its connection, and closes after them", async () => {
     const { call, calls, peer, heard, requests } = start({
       ...UNSPREAD,
       streamsPerConnectionMax: 2,

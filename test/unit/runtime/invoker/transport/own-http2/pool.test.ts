@@ -127,7 +127,7 @@ describe("while a worker with a name fails, a new connection", () => {
   });
 });
 
-test("calls wait for the ping of a quiet connection each time, which is no lost wake-up", async () => {
+test("calls wait for each ping of a quiet connection, which is no lost wake-up", async () => {
   const { call, calls, peer, requests, transport } = start(UNSPREAD);
   call();
   peer().accept();
@@ -160,7 +160,7 @@ test("a call gets another connection when that ping is overdue, and fails with i
   expect(heard).toEqual(["1 CONNECT_FAILED"]);
 });
 
-test("calls that exceed the slots of a pinged connection open others before its answer", async () => {
+test("calls that wait for a ping open further connections meanwhile", async () => {
   const { call, calls, peer, requests } = start({ spreadConnectionsMax: 3 });
   call();
   peer().accept();
@@ -191,7 +191,7 @@ test("no wake-up is lost while calls wait for a connection, a pause or a slot", 
   }
 });
 
-test("a call that misses the news of a free slot is a lost wake-up, and starts when woken", async () => {
+test("a call that misses a free slot is a lost wake-up, and starts when woken", async () => {
   const { calls, peer, transport, requests } = start({ connectionsMax: 1 });
   const [first] = calls(2);
   peer().accept(1);
@@ -249,7 +249,7 @@ test("calls fail if the peer closes its connection before it takes one", async (
   expect(heard).toEqual(["0 GOAWAY"]);
 });
 
-test("a connection that is abandoned fails its calls, and retires those at the same limit", async () => {
+test("an abandoned connection fails its calls, and retires those at the same limit", async () => {
   const { calls, peer, heard, messages } = start({ ...UNSPREAD, streamsPerConnectionMax: 3 });
   const last = calls(4).at(-1);
   for (const index of [0, 1]) peer(index).accept();
@@ -316,4 +316,64 @@ test.each([
       .map((it) => it.readUInt32BE()),
     requests: requests(),
   }).toEqual(row);
+});
+
+test("a call that misses the end of the last connection is a lost wake-up", () => {
+  const { call, peer, transport } = start();
+  call();
+  Object.assign(transport, { onReady() {}, onClosed() {} });
+
+  peer().accept();
+  peer().goAway();
+
+  expect(transport.stats().queue?.hasLostWakeUp).toBe(true);
+});
+
+test("a queued call gets a new connection when a used one is lost", async () => {
+  const { calls, peer, heard, requests } = start({ connectionsMax: 1 });
+  calls(2);
+  peer().accept(1);
+  await pass();
+
+  peer().destroy();
+  await pass();
+
+  expect([heard, requests()]).toEqual([["0 CONNECTION_LOST"], [1, 0]]);
+});
+
+test.each([
+  [1, [2]],
+  [4, [1, 0]],
+])("with %i connections allowed, a call beside a busy one leads to %j", async (max, expected) => {
+  const { call, peer, requests } = start({ spreadConnectionsMax: max });
+  call();
+  peer().accept();
+  peer().resetStream(0, HTTP2_ERROR.REFUSED_STREAM);
+
+  call();
+  await pass(1_000);
+
+  expect(requests()).toEqual(expected);
+});
+
+test("a long queue chooses anew for each call once a window is full", async () => {
+  const { calls, peer } = start();
+  calls(600)[0]?.write(new Uint8Array(70_000));
+
+  peer().accept();
+  await pass();
+
+  // The connection gets just its 64th. Calls that share a choice in threes would make it twelve.
+  expect(peer().requestCount).toBe(10);
+});
+
+test("a GOAWAY on an idle connection leaves no timer", async () => {
+  const { call, peer } = start();
+  call().reset();
+  peer().accept();
+
+  peer().goAway();
+  await pass();
+
+  expect([peer().destroyed, vi.getTimerCount()]).toEqual([true, 0]);
 });

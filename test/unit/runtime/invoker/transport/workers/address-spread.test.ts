@@ -100,7 +100,7 @@ test("failures drop their connections, but only one in 20 ms", async () => {
   ]);
 });
 
-test("a connection that has fallen back is not reused, and its first address is avoided", async () => {
+test("a fallback connection is not reused, and its first address is avoided", async () => {
   const { request, workers } = start([A, B]);
 
   const all = [await request(B), await request()];

@@ -103,7 +103,7 @@ test.each<[Pool, number]>([
   expect(tend(1)).toBe(missing);
 });
 
-test("each address keeps a connection, and counts as a worker unless names prove more", async () => {
+test("each address keeps a connection, and is a worker unless names prove more", async () => {
   const { spread, links, used, resolved, name, tend, states } = start();
   for (const address of [A, B]) used(address, await resolved(A, B));
   expect([tend(1), tend(1, 20_000), states()]).toEqual([0, 2, ["ready", "ready"]]);

@@ -93,7 +93,7 @@ test("an address that keeps failing is avoided twice as long each time, up to 20
   }
 });
 
-test("a failure lets the next answer count, and ends with a connection or with its address", async () => {
+test("a failure admits a new answer, and ends with a connection or its address", async () => {
   const { host, resolve, usable } = await start([A, B]);
   host.noteDown(A, START_MS);
   await resolve([B]);
