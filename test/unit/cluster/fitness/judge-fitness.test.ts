@@ -6,9 +6,18 @@ import { SimRandom } from "../../../simulation/sim-random.ts";
 
 const DAY_MS = 86_400_000;
 const WELL: Vitals = {
-  ...{ wallMs: 10 * DAY_MS, stallMs: 0, syncMs: 2, doubtsDisk: false, lateSeconds: 0 },
-  ...{ isLoaded: false, doubted: [], unreachable: [], reached: ["a", "b", "c"] },
-  ...{ declines: false, isOnProbation: false, pausedMs: 0 },
+  wallMs: 10 * DAY_MS,
+  stallMs: 0,
+  syncMs: 2,
+  doubtsDisk: false,
+  lateSeconds: 0,
+  isLoaded: false,
+  doubted: [],
+  unreachable: [],
+  reached: ["a", "b", "c"],
+  declines: false,
+  isOnProbation: false,
+  pausedMs: 0,
 };
 const cutFrom = (id: string) => ({
   unreachable: [id],
@@ -110,4 +119,65 @@ test("random clusters keep the properties", () => {
     expect(judgeFitness(nodes.map((_, index) => nodeOf(index, shared))).size).toBe(0);
   }
   expect(unfitCount).toBeGreaterThan(500);
+});
+
+test.each([
+  ["disk-hung", "stallMs", 4_000, 1_000],
+  ["disk-slow", "syncMs", 200, 50],
+  ["link", "lateSeconds", 6, 0],
+] as const)(
+  "%s begins if %s is %i, and %i at most elsewhere",
+  (cause, name, figure, othersFigure) => {
+    const verdictOf = (own: number, other: number) =>
+      judgeFitness([own, other, 0].map((value, id) => nodeOf(id, { [name]: value }))).get(0);
+
+    expect(verdictOf(figure, othersFigure)).toEqual({
+      cause,
+      figure,
+      othersFigure,
+      isRecovering: false,
+    });
+    expect(verdictOf(figure - 1, 0)).toBeUndefined();
+    expect(verdictOf(figure, othersFigure + 1)).toBeUndefined();
+  },
+);
+
+test("a link has to be eight times as bad as the others", () => {
+  const causes = [7, 8].map((lateSeconds) => judge({ lateSeconds }, { lateSeconds: 1 }, {})[0]);
+
+  expect(causes).toEqual(["fit", "link"]);
+});
+
+test.each([
+  [60_000, 70_000, 60_000],
+  [-70_000, -60_000, 60_000],
+  [59_999, 70_000, undefined],
+  [-70_000, 70_000, undefined],
+])("beside clocks that are %i and %i ms ahead, a clock is wrong by %s", (first, second, figure) => {
+  const nodes = [0, first, second].map((ms, id) => nodeOf(id, { wallMs: DAY_MS + ms }));
+
+  expect(judgeFitness(nodes).get(0)).toEqual(
+    figure && { cause: "clock", figure, othersFigure: 0, isRecovering: false },
+  );
+});
+
+test("a node gets the verdict of its gravest fault", () => {
+  const nodes = [{ ...cutFrom("b"), ...FAULTS.link }, { isOnProbation: true }, {}];
+
+  expect([...judgeFitness(nodes.map((vitals, id) => nodeOf(id, vitals))).values()]).toEqual([
+    { cause: "deployment", deployment: "b", figure: 0, othersFigure: 0, isRecovering: false },
+    "probation",
+  ]);
+});
+
+test.each([
+  [50, 50],
+  [51, undefined],
+])("a machine is a witness by its worst node, which takes %i ms", (syncMs, othersFigure) => {
+  const twin = { ...nodeOf(3, { syncMs }), machine: "m2" };
+  const nodes = [nodeOf(0, { syncMs: 200 }), nodeOf(1, {}), nodeOf(2, {}), twin];
+
+  expect(judgeFitness(nodes).get(0)).toEqual(
+    othersFigure && expect.objectContaining({ othersFigure }),
+  );
 });

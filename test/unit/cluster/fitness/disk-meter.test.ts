@@ -1,0 +1,82 @@
+// Method: feeds the meter with seconds of made-up measurements.
+import { expect, test } from "vitest";
+import { DiskMeter } from "../../../../cluster/fitness/disk-meter.ts";
+
+function syncMsOf(bytes: number, isShortOfCpu: boolean): number | undefined {
+  const meter = new DiskMeter();
+  for (let second = 0; second < 10; second++) {
+    meter.noteWrite(bytes, 500);
+    meter.endSecond(0, isShortOfCpu);
+  }
+  return meter.syncMs;
+}
+
+test("the meter counts slow writes, unless their size or a lack of CPU explains them", () => {
+  expect(syncMsOf(256 * 1024, false)).toBe(500);
+  expect(syncMsOf(256 * 1024 + 1, false)).toBeUndefined();
+  expect(syncMsOf(100, true)).toBeUndefined();
+});
+
+test("the meter does not take a pause of the process for a hung write", () => {
+  const meter = new DiskMeter();
+
+  meter.endSecond(60_000, true);
+
+  expect(meter.stallMs).toBe(1_000);
+});
+
+/** Each word is a second, with the durations of its writes. A "!" marks a lack of CPU. */
+test.each([
+  ["9 9 9 9 9", undefined],
+  ["60 10 50 20 40 30.4", 30],
+  ["60 10 50 20 40 30 70", 40],
+  ["1 1 90,5,80 9 9 9", 5],
+  ["9 9 9 9 9 9 - - - - - -", 9],
+  ["9 9 9 9 9 9 - - - - - - -", undefined],
+  ["3000 3000", 3_000],
+  ["2999 2999", undefined],
+  ["9000", undefined],
+  ["9 9 9 9 9 49!", 9],
+  ["9 9 9 9 9 50!", undefined],
+])("the seconds %s have a typical write of %s ms", (seconds, syncMs) => {
+  const meter = new DiskMeter();
+
+  for (const second of seconds.split(" ")) {
+    for (const ms of second.match(/[\d.]+/g) ?? []) meter.noteWrite(1, Number(ms));
+    expect(meter.endSecond(0, second.endsWith("!"))).toBe(second !== "-");
+  }
+
+  expect(meter.syncMs).toBe(syncMs);
+});
+
+test.each([
+  ["199", 0],
+  ["200", 12],
+  ["9 200", 0],
+  ["probe 200", 0],
+  ["probe 200 200", 12],
+])("the writes %s leave a doubt for %i s", (writes, seconds) => {
+  const meter = new DiskMeter();
+  for (const write of writes.split(" ")) {
+    if (write === "probe") meter.noteProbe();
+    else meter.noteWrite(1, Number(write));
+  }
+
+  let count = 0;
+  for (; meter.isInDoubt && count < 99; count++) meter.endSecond(0, false);
+
+  expect(count).toBe(seconds);
+});
+
+test("a stall counts from 200 ms on, and ends with its write", () => {
+  const meter = new DiskMeter();
+  const stallAt = (writingMs: number) => {
+    meter.endSecond(writingMs, false);
+    return meter.stallMs;
+  };
+
+  expect([199, 200, 9_000, 0, 9_000].map(stallAt)).toEqual([0, 200, 3_000, 0, 1_000]);
+  expect(meter.isInDoubt).toBe(true);
+  meter.noteWrite(1_000_000, 9_000);
+  expect([meter.isInDoubt, stallAt(9_000)]).toEqual([false, 1_000]);
+});

@@ -1,0 +1,436 @@
+// Method: the steps of `cluster/repair/README.md` on one node, in virtual time.
+import { beforeEach, describe, expect, test, vi } from "vitest";
+import { sleep } from "#async/sleep";
+import type { EngineFactory } from "../../../../cluster/cluster-options.ts";
+import type { RepairRecord } from "../../../../cluster/repair/repair-record.ts";
+import { StoreRepair } from "../../../../cluster/repair/store-repair.ts";
+import { countLeftTimers, fake } from "../fakes.ts";
+import { DAMAGE, DAY_MS, type DamagedNode, damagedNode, TRIO } from "./damaged-node.ts";
+
+const OTHER = new Error("Too many open files");
+const HOUR_MS = 3_600_000;
+const lostOf = (...groups: number[]) => groups.map((group) => ({ group, replicaId: 1 }));
+let node: DamagedNode;
+
+beforeEach(async () => {
+  node = await damagedNode();
+});
+
+/** Opens the store after an earlier process has left `record`. */
+async function open(record?: Partial<RepairRecord>, openError?: Error) {
+  if (record !== undefined) node.file.update(record);
+  const repair = new StoreRepair(node.options, node.directory);
+  const factory = vi.fn<EngineFactory>(node.open);
+  if (openError !== undefined) factory.mockRejectedValueOnce(openError);
+  const engine = await node.world.settle(repair.openEngine(factory, () => 7));
+  repair.answerPeers(node.transport);
+  const handOver = vi.fn(async () => undefined);
+  const replicas = [1, 5].map((nodeId) => ({ nodeId, replicaId: nodeId }));
+  const placement = { partitions: [{ partitionId: 1, replicas }] };
+  const attach = () => repair.attach({ ...node, handOver, documents: fake({ placement }) });
+  const damage = (error = DAMAGE) => factory.mock.lastCall?.[1].onDamage(error);
+  return { repair, engine, handOver, attach, damage };
+}
+
+async function start(record?: Partial<RepairRecord>) {
+  const opened = await open(record);
+  opened.attach();
+  return opened;
+}
+
+async function startDamaged() {
+  const started = await start();
+  started.damage();
+  return started;
+}
+
+const prepareRestart = (error: Error) => node.repair.onDamaged.mock.lastCall?.[0](error);
+const precedes = (from: number) => node.peers.ask("cluster.repair-precedes", { nodeId: 5 }, from);
+
+async function phase(): Promise<string> {
+  if (await precedes(4)) return "repairing";
+  return (await precedes(6)) ? "due" : "idle";
+}
+
+async function restartsWithin(ms: number): Promise<boolean> {
+  await node.world.runFor(ms);
+  return node.onFatal.mock.calls.length > 0;
+}
+
+describe("a start", () => {
+  test("on a sound store writes nothing, and has no timer", async () => {
+    Object.assign(node.options, { isStarting: () => true });
+    await node.open("db.new");
+    const { repair, engine } = await start();
+
+    expect(engine).toBe(node.engine);
+    expect([repair.isDamaged, await phase(), [...node.folders.keys()]]).toEqual([
+      false,
+      "idle",
+      ["db"],
+    ]);
+    expect(repair.explain(DAMAGE)).toBe(DAMAGE);
+    expect(await countLeftTimers(node.world)).toBe(0);
+    expect(node.directory.writeText).not.toHaveBeenCalled();
+    expect(node.onFatal).not.toHaveBeenCalled();
+  });
+
+  test("without the means to repair ignores damage", async () => {
+    Object.assign(node.options, { repair: undefined });
+
+    expect((await startDamaged()).repair.isDamaged).toBe(false);
+  });
+
+  test("replaces a damaged store, and other nodes wait until it is over", async () => {
+    let isStarting = true;
+    Object.assign(node.options, { isStarting: () => isStarting });
+    const { repair, engine, attach } = await open({ damage: "bad block", mayLose: [1] });
+
+    expect(engine).not.toBe(node.engine);
+    expect(engine).toBe(node.folders.get("db"));
+    expect(node.stored()).toMatchObject({ damage: null, mayLose: [], isSwapping: false, lost: [] });
+    expect(node.reported).toEqual({
+      STORE_REBUILDING: [{ detail: "copying what is readable (bad block)" }],
+    });
+    expect(await phase()).toBe("repairing");
+    attach();
+    isStarting = false;
+    expect([await phase(), repair.isDamaged]).toEqual(["idle", false]);
+    expect(node.reported).toEqual({ STORE_REPAIRED: [expect.anything()] });
+  });
+
+  test("loses all groups of a store that it cannot open", async () => {
+    await open(undefined, DAMAGE);
+
+    expect(node.stored()).toMatchObject({
+      lost: lostOf(0, 1, 2),
+      replacements: [{ cause: "bad block" }],
+    });
+  });
+
+  test.each([
+    [OTHER, true],
+    [DAMAGE, false],
+  ])("fails with %s if its being provisioned is %s", async (error, isProvisioned) => {
+    Object.assign(node.directory.identity, { isProvisioned });
+
+    await expect(open(undefined, error)).rejects.toBe(error);
+  });
+
+  test("says why it can neither open nor replace the store", async () => {
+    node.space.freeBytes = 0;
+
+    await expect(open(undefined, DAMAGE)).rejects.toThrow(
+      '"db" is damaged, and was left as it is: its repair needs 5 MB more free space (bad block)',
+    );
+  });
+
+  test("keeps a store that was renamed back, until another node has read its group", async () => {
+    node.engine.unreadable = [1];
+    const replacements = [{ atMs: 5, cause: "bad block", folder: "db.damaged-5" }];
+    const { engine, attach } = await open({ lost: lostOf(2), replacements });
+
+    expect(engine).toBe(node.engine);
+    expect(node.reported).toEqual({
+      STORE_DAMAGED: [{ detail: "no other node can send partition 1 yet (bad block)" }],
+    });
+    attach();
+    expect(await restartsWithin(1_000)).toBe(true);
+  });
+
+  test("that fails on damage ends the node, and the next one may lose any group", async () => {
+    node.engine.unreadable = [1];
+    const { repair } = await open({ damage: "bad block" });
+
+    expect([repair.explain(OTHER), repair.explain(DAMAGE)]).toEqual([OTHER, DAMAGE]);
+    expect(node.onFatal.mock.calls).toEqual([[DAMAGE]]);
+    expect([prepareRestart(OTHER), prepareRestart(DAMAGE)]).toEqual([false, true]);
+    expect(node.directory.close).toHaveBeenCalledOnce();
+    expect(node.stored().mayLose).toBe("all");
+  });
+
+  test("that fails again on a store that has to stay does not restart", async () => {
+    node.space.freeBytes = 0;
+    const { repair } = await open({ damage: "bad block", mayLose: "all" });
+
+    expect(repair.explain(DAMAGE)).toMatchObject({ code: "STORE_CORRUPTED" });
+    expect([prepareRestart(DAMAGE), await restartsWithin(0)]).toEqual([false, false]);
+  });
+});
+
+describe("a node that meets damage", () => {
+  test("records and reports the first error, even before its log is open", async () => {
+    const { repair, damage } = await open();
+
+    damage();
+    damage(new Error("checksum mismatch"));
+
+    expect([repair.isDamaged, await phase(), await restartsWithin(0)]).toEqual([
+      true,
+      "idle",
+      false,
+    ]);
+    expect(node.stored()).toMatchObject({ damage: "bad block", mayLose: [] });
+    expect(node.reported).toEqual({ STORE_DAMAGED: [{ detail: "bad block" }] });
+  });
+
+  test("hands over and restarts once, and may lose only what another node has read", async () => {
+    node.engine.unreadable = [1];
+    const { handOver } = await startDamaged();
+
+    await node.world.runFor(5_000);
+
+    expect(handOver).toHaveBeenCalledWith(1_000);
+    expect(node.onFatal.mock.calls).toMatchObject([[{ code: "STORE_CORRUPTED" }]]);
+    expect(node.peers.answer.mock.calls[0]).toMatchObject([5, { group: 2, isTrial: true }]);
+    expect([prepareRestart(DAMAGE), node.stored().mayLose, await phase()]).toEqual([
+      true,
+      [2],
+      "repairing",
+    ]);
+  });
+
+  test.each<[string, string, () => unknown]>([
+    ["a peer goes first", "due", () => node.peers.answer.mockResolvedValue(true)],
+    ["a group needs it", "idle", () => Object.assign(node.peers, { down: [2] })],
+    ["it lacks space", "idle", () => Object.assign(node.space, { freeBytes: 0 })],
+    [
+      "its check fails",
+      "idle",
+      () => Object.assign(node.engine, { unreadable: [1], failure: OTHER }),
+    ],
+    [
+      "it has no cluster",
+      "due",
+      () => Object.assign(node.directory.identity, { isProvisioned: false }),
+    ],
+  ])("does not restart while %s, and is %s", async (_, expected, arrange) => {
+    arrange();
+    await startDamaged();
+
+    expect([await restartsWithin(5_000), await phase()]).toEqual([false, expected]);
+  });
+
+  test("does not restart if it shares no partition", async () => {
+    node = await damagedNode({ ...TRIO, voters: [1] });
+    await startDamaged();
+
+    expect(await restartsWithin(5_000)).toBe(false);
+  });
+
+  test("does not restart if it cannot record the damage", async () => {
+    vi.mocked(node.directory.writeText).mockImplementation(() => {
+      throw OTHER;
+    });
+    await startDamaged();
+
+    expect([await restartsWithin(5_000), prepareRestart(DAMAGE)]).toEqual([false, false]);
+    expect(node.logged).toContain("Could not record that the store is damaged");
+  });
+
+  test.each(["it closes", "a peer dies"])("does not restart if %s while it asks", async (event) => {
+    node.peers.answer.mockImplementation(() => sleep(node.world, 500).then(() => false));
+    const { repair } = await startDamaged();
+    await node.world.runUntil(() => node.peers.answer.mock.calls.length > 0, 2_000);
+
+    if (event === "it closes") void repair.close();
+    else node.peers.down = [2];
+
+    expect(await restartsWithin(5_000)).toBe(false);
+  });
+
+  test("checks after a minute of starting, and ever more rarely while it lacks space", async () => {
+    Object.assign(node.options, { isStarting: () => true });
+    const [seconds, startMs] = [[] as number[], node.world.nowMs];
+    node.repair.spaceOf = () => {
+      const count = seconds.push((node.world.nowMs - startMs) / 1_000);
+      return { usedBytes: count < 7 ? 1 : 0, freeBytes: 0 };
+    };
+    await startDamaged();
+
+    await node.world.runFor(60_000);
+    expect(node.reported).toEqual({
+      STORE_DAMAGED: [{ detail: "its repair needs 1 MB more free space (bad block)" }],
+    });
+    await node.world.runFor(92_000);
+
+    expect(seconds).toEqual([60, 62, 66, 74, 90, 120, 150, 151, 152]);
+  });
+
+  test("closes only after its check, whose outcome it ignores", async () => {
+    node.engine.unreadable = [255];
+    node.peers.answer.mockImplementation(() => sleep(node.world, 500).then(() => false));
+    const { repair } = await startDamaged();
+    await node.world.runFor(0);
+
+    await node.world.settle(repair.close());
+
+    expect(await countLeftTimers(node.world)).toBe(0);
+    expect(node.reported).toEqual({ STORE_DAMAGED: [{ detail: "bad block" }] });
+  });
+
+  test.each([false, true])(
+    "ends on an error of the repair, unless it closes: %s",
+    async (closes) => {
+      const { repair, handOver, damage } = await start();
+      handOver.mockRejectedValue(OTHER);
+
+      damage();
+      if (closes) void repair.close();
+
+      expect(await restartsWithin(0)).toBe(!closes);
+    },
+  );
+
+  test.each([
+    ["leader", true, [], [3]],
+    ["leader", true, [3], [2]],
+    ["leader", false, [], []],
+    ["follower", true, [], []],
+  ])(
+    "has the best living voter succeed only a stopped leader (%#)",
+    async (role, isStopped, down, to) => {
+      const progress = [9, 5, 6, 8].map((match, at) => ({ id: at + 1, match }));
+      Object.assign(node.replicas[1].state, { role, progress });
+      node.replicas[1].isStopped = isStopped;
+      node.peers.down = down;
+
+      await startDamaged();
+
+      expect(node.sent).toEqual(to.map((id) => `timeout-now of group 1 and term 4 to ${id}`));
+    },
+  );
+});
+
+describe("a replica", () => {
+  const RUNS = { isStopped: false, isRestoring: false };
+
+  beforeEach(() => {
+    node.peers.answer.mockRejectedValue(OTHER);
+  });
+
+  test.each([
+    { starts: false },
+    { starts: true, lost: lostOf(1) },
+    { starts: true, lost: [{ group: 2, replicaId: 9 }] },
+    { starts: true, appliedIndex: 1 },
+    { starts: false, appliedIndex: 1, compacted: 2 },
+    { starts: true, appliedIndex: 2, compacted: 2 },
+    { starts: true, staged: {} },
+  ])("waits for an image only if it has lost its state: %j", async (row) => {
+    const { lost = lostOf(1, 2), appliedIndex = 0, compacted = 0, staged, starts } = row;
+    const [, , replica] = node.replicas;
+    node.store.compact(replica.log, compacted);
+    await node.sync();
+    node.staging.find.mockReturnValue(staged);
+    const { repair } = await start({ lost });
+
+    repair.startReplica(fake(replica), fake({ appliedIndex }));
+
+    expect(repair.correctStatus(2, RUNS)).toEqual({ isStopped: !starts, isRestoring: false });
+    replica.isStopped = true;
+    await node.world.runFor(1_000);
+    expect(replica.start).toHaveBeenCalledTimes(Number(starts));
+  });
+
+  test("starts with the image that it has requested, and other snapshots pass by", async () => {
+    const { repair, attach } = await open({ lost: lostOf(0) });
+    const [inner, handler] = [{ onSnapshot: vi.fn(), sendSnapshot: vi.fn() }, vi.fn()];
+    const diverted = repair.divertImages(inner);
+    diverted.onSnapshot(handler);
+    const arrive = (to: number) =>
+      inner.onSnapshot.mock.lastCall?.[0]({ group: 0, message: { to, snapshot: { index: 2 } } });
+    arrive(0);
+    attach();
+    repair.startReplica(fake(node.replicas[0]), fake({ appliedIndex: 0 }));
+    await node.world.runFor(1_000);
+
+    arrive(1);
+    expect(repair.correctStatus(0, RUNS)).toEqual({ isStopped: true, isRestoring: false });
+    arrive(0);
+    expect(repair.correctStatus(0, RUNS)).toEqual({ isStopped: true, isRestoring: true });
+    await node.world.runFor(1_000);
+    await diverted.sendSnapshot(fake({}), fake({}));
+
+    expect(node.peers.answer.mock.calls.map(([nodeId]) => nodeId)).toEqual([2, 3]);
+    expect(node.replicas[0].start).toHaveBeenCalledOnce();
+    expect(handler).toHaveBeenCalledTimes(2);
+    expect(inner.sendSnapshot).toHaveBeenCalledOnce();
+  });
+});
+
+describe("after a replacement", () => {
+  async function replacedAgo(...agesMs: number[]) {
+    const replacements = agesMs.map((ageMs, at) => ({
+      atMs: node.world.wallMs - ageMs,
+      cause: "bad block",
+      folder: `db.damaged-${at}`,
+    }));
+    for (const { folder } of replacements) await node.open(folder);
+    return replacements;
+  }
+
+  test("a replica is lost until it has state or is gone, and damaged stores stay so long", async () => {
+    node.store.createGroup(3, TRIO, 1);
+    const lost = [...lostOf(0, 1, 3, 4), { group: 2, replicaId: 9 }];
+    Object.assign(node.replicas[1].state, { applied: 1, isRestoring: true });
+    await start({ lost, replacements: await replacedAgo(8 * DAY_MS) });
+
+    await node.world.runFor(2_000);
+    expect(node.reported).toEqual({
+      STORE_REBUILDING: [-1, 0, 2].map((partition) => ({ partition })),
+    });
+    expect([node.stored().lost, node.folders.size, await phase()]).toEqual([
+      lostOf(0, 1, 3),
+      2,
+      "repairing",
+    ]);
+    expect(node.directory.writeText).toHaveBeenCalledTimes(2);
+    for (const { state } of node.replicas) Object.assign(state, { applied: 1, isRestoring: false });
+    node.store.destroyReplica(3, 1);
+    await node.world.runFor(1_000);
+
+    expect([node.reported, node.folders.size, await phase()]).toEqual([{}, 1, "idle"]);
+  });
+
+  test("a node that closes while a replica is lost deletes nothing", async () => {
+    const { repair } = await start({
+      lost: lostOf(1),
+      replacements: await replacedAgo(8 * DAY_MS),
+    });
+    expect(node.reported).toEqual({ STORE_REBUILDING: [{ partition: 0 }] });
+
+    await repair.close();
+
+    expect([await countLeftTimers(node.world), node.folders.size]).toEqual([0, 2]);
+  });
+
+  test("health names the last damaged store for a day, and the node keeps it for a week", async () => {
+    const replacements = await replacedAgo(DAY_MS, DAY_MS - 1, 0);
+    await start({ replacements });
+    const stateAfter = async (hours: number) => {
+      await node.world.runFor(hours * HOUR_MS);
+      return [node.reported["STORE_REPAIRED"], ...node.folders.keys()];
+    };
+    const detail = 'the damaged files are in "db.damaged-2" (bad block)';
+
+    expect(await stateAfter(23)).toEqual([[{ detail }], "db", "db.damaged-2"]);
+    expect(node.stored().replacements).toEqual([
+      { ...replacements[1], folder: null },
+      replacements[2],
+    ]);
+    expect(await stateAfter(1)).toEqual([undefined, "db", "db.damaged-2"]);
+    expect(await stateAfter(6 * 24)).toEqual([undefined, "db", "db.damaged-2"]);
+    expect(await stateAfter(1)).toEqual([undefined, "db"]);
+    expect([node.stored().replacements, await restartsWithin(HOUR_MS)]).toEqual([[], false]);
+    expect(await countLeftTimers(node.world)).toBe(0);
+  });
+
+  test("a repair whose files are gone is not reported, and is forgotten after a week", async () => {
+    await start({ replacements: [{ atMs: node.world.wallMs, cause: "", folder: null }] });
+
+    expect(node.reported).toEqual({});
+    await node.world.runFor(8 * DAY_MS);
+    expect(node.stored().replacements).toEqual([]);
+  });
+});
