@@ -1,0 +1,50 @@
+// Method: node 1 of a made-up cluster, in which each digit is a node.
+import { expect, test } from "vitest";
+import { Readiness } from "../../../src/node/health/readiness.ts";
+import { fake, surroundings } from "../cluster/fakes.ts";
+
+const CUT_OFF = "this node reaches no majority of its cluster";
+
+async function start(voters: string, partitions: readonly string[]) {
+  const { world, options } = surroundings();
+  const nodesOf = (ids: string) => [...ids].map((id) => ({ nodeId: Number(id), isAlive: true }));
+  const nodes = nodesOf("12345");
+  const cluster = {
+    calls: { register() {} },
+    fitness: {},
+    membership: { self: nodes[0], nodes: () => nodes },
+    partitions: () => [],
+    groups: () => [{ confState: { voters: [...voters].map(Number) } }],
+    table: { partitions: partitions.map((ids) => ({ replicas: nodesOf(ids) })) },
+  };
+  const readiness = new Readiness(fake(cluster), world, options.clock);
+  await readiness.open();
+  await world.runFor(0);
+  return (living: string, checks: number) => {
+    for (const node of nodes) node.isAlive = living.includes(String(node.nodeId));
+    for (let i = 0; i < checks; i++) readiness.reportConditions();
+    return readiness.obstacle();
+  };
+}
+
+test.each([
+  ["123", ["345"], undefined],
+  ["1234", ["345"], CUT_OFF],
+  ["345", ["123"], undefined],
+  ["345", ["1234"], CUT_OFF],
+  ["345", ["123", "345"], undefined],
+  ["345", ["123", "345", "345"], CUT_OFF],
+])("with nodes 1 and 2 alive, voters %s and partitions %j give: %s", async (voters, all, text) => {
+  const obstacleAfter = await start(voters, all);
+
+  expect(obstacleAfter("12", 4)).toBe(text);
+});
+
+test("a node is cut off after four checks in a row without a majority", async () => {
+  const obstacleAfter = await start("123", ["123"]);
+  const steps = [["1", 3], ["12", 1], ["1", 3], ["1", 1], ["12345", 1]] as const;
+
+  const obstacles = steps.map(([living, checks]) => obstacleAfter(living, checks));
+
+  expect(obstacles).toEqual([undefined, undefined, undefined, CUT_OFF, undefined]);
+});
