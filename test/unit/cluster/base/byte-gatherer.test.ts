@@ -41,3 +41,10 @@ test("small chunks are copied, so that they do not keep what they were cut from"
 
   expect(gatherer.take()).toEqual(Uint8Array.of(1, 2, 3));
 });
+
+test("the parts have all bytes, and are taken once", () => {
+  const gatherer = new ByteGatherer();
+  for (let at = 0; at < 100; at++) gatherer.add(bytes(2, 2 * at));
+
+  expect([concat(gatherer.takeParts()), gatherer.takeParts()]).toEqual([bytes(200, 0), []]);
+});

@@ -1,5 +1,5 @@
 // Compression returns every byte, and replicas reuse the leader's frames without depending on them.
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { PassThrough } from "node:stream";
 import { constants, type ZstdCompress, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import fc from "fast-check";
@@ -141,4 +141,56 @@ test.each([
   expect(isCompressed(data)).toBe(expected);
   const { command } = decodeRecord(data);
   expect(command.kind === "invoke" && payload.equals(command.request.payload)).toBe(true);
+});
+
+const noiseOf = (outputLength: number) => createHash("shake128", { outputLength }).digest();
+
+test("a value of 16 MiB is the largest that is compressed or read", () => {
+  const stored = compressed(Buffer.alloc(16 * MEBIBYTE));
+  const longer = Buffer.concat([stored.subarray(0, -1), Uint8Array.of(1, 0)]);
+
+  expect(decompress(stored).length).toBe(16 * MEBIBYTE);
+  expect(() => decompress(longer)).toThrow("corrupt header or length");
+});
+
+test.each([[139, 0, true], [140, 0, false], [200, 31, false], [200, 32, true]])("a sample with %i values and %i zeros is worth a try: %s", (values, zeros, isTried) => {
+  const plain = Buffer.alloc(256 * 40, "w");
+  for (let at = 0; at < 256; at++) plain[40 * at] = at < zeros ? 0 : 1 + (at % values);
+
+  expect(compress(plain) !== undefined).toBe(isTried);
+});
+
+test.each([[9_000, false], [11_000, true]])("%i bytes of text beside 70,000 that hardly shrink save an eighth: %s", (length, saves) => {
+  const dense = noiseOf(70_000).map((byte) => byte % 136);
+  const plain = Buffer.concat([fieldOf(Buffer.alloc(length, "w")), fieldOf(dense)]);
+
+  const stored = compress(plain);
+
+  expect(stored && Buffer.from(stored).includes(Buffer.from(dense))).toBe(saves || undefined);
+});
+
+test("a block of noise stays as it is beside one that shrinks", () => {
+  const plain = Buffer.concat([noiseOf(MEBIBYTE)], 2 * MEBIBYTE);
+
+  expect(plain.equals(decompress(compressed(plain)))).toBe(true);
+});
+
+test("a value keeps the frame that it got first", () => {
+  const payload = jsonBytes(7, 9_000);
+  const first = compressed(payload);
+
+  decompress(storedForm(zstdCompressSync(payload), payload.length));
+
+  expect(compressed(payload).equals(first)).toBe(true);
+});
+
+test.each([-1, 1])("a header that is wrong by %i is refused", (difference) => {
+  const stored = compressed(Buffer.concat([fieldOf(jsonBytes(8, 9_000)), fieldOf(NOTHING)]));
+  stored.writeUInt32BE(stored.readUInt32BE(4) + difference, 4);
+
+  expect(() => decompress(stored)).toThrow("corrupt header or length");
+});
+
+test("bytes without a header are refused", () => {
+  expect(() => decompress(NOTHING)).toThrow("corrupt header or length");
 });

@@ -59,3 +59,12 @@ test.each([
 
   expect(bytes).toBe(grown * MEBIBYTE);
 });
+
+test("once more than a window is unread, the streams share two windows", () => {
+  const window = new ReceiveWindow(MEBIBYTE, 0);
+
+  window.hold(MEBIBYTE);
+  expect(window.safeStreamWindowBytes(3)).toBeUndefined();
+  window.hold(1);
+  expect(window.safeStreamWindowBytes(3)).toBe(699_051);
+});

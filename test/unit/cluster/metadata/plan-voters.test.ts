@@ -76,3 +76,16 @@ describe("the metadata group", () => {
     expect(plan).toEqual({ voters: [2, 3, 4], learners: [1, 5] });
   });
 });
+
+const DOWN = { isAlive: false };
+const REMOVED = { isAlive: false, mayVote: false };
+
+test.each<[Record<number, Partial<MetadataVoterCandidate>>, number[]]>([
+  [{ 3: REMOVED, 4: DOWN, 5: DOWN, 6: DOWN }, [1]],
+  [{ 2: DOWN, 3: REMOVED }, [1, 2, 4, 5, 6]],
+  [{ 3: { mayVote: false }, 6: DOWN }, [1, 2, 4, 5, 6]],
+  [{ 4: REMOVED, 6: DOWN }, [1, 2, 3, 5, 6]],
+  [{ 3: DOWN, 5: DOWN, 6: DOWN }, [1, 2, 3, 4, 5]],
+])("dead learners count, except while a dead voter is removed: %j", (changes, voters) => {
+  expect(planMetadataMembers(nodes(6, changes), [1, 2, 3]).voters).toEqual(voters);
+});

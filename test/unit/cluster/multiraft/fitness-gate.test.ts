@@ -20,3 +20,17 @@ test("an unfit node campaigns only after four election timeouts without a leader
 
   expect(allowed).toEqual([false, false, true, false]);
 });
+
+test.each([undefined, { unfitness: undefined, isStalled: false }])("a node with the fitness %j appends and campaigns", (fitness) => {
+  const gate = new FitnessGate(fitness, ELECTION_MS);
+
+  expect([gate.admits(createMessage("append", 1)), gate.mayCampaign(1, 0)]).toEqual([true, true]);
+});
+
+test("the campaigns of a group form a series while they are four timeouts apart at most", () => {
+  const gate = new FitnessGate({ unfitness: {}, isStalled: false }, ELECTION_MS);
+
+  const allowed = [1, 4_000, 8_000, 12_001].map((nowMs) => gate.mayCampaign(1, nowMs));
+
+  expect([...allowed, gate.mayCampaign(2, 16_001)]).toEqual([false, false, true, false, false]);
+});

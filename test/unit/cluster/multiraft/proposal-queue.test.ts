@@ -214,3 +214,44 @@ describe("a queue of proposals", () => {
     expect([host.pendingBytes, host.pendingLargeBytes]).toEqual([0, 0]);
   });
 });
+
+test.each([
+  [64 * KIBIBYTE, LARGE, false],
+  [64 * KIBIBYTE + 1, LARGE, true],
+  [100, 100, false],
+  [101, 100, true],
+])("a proposal of %i bytes, with messages of %i, is large: %s", (bytes, messageBytesMax, isLarge) => {
+  const host = new FakeHost();
+  host.limits.messageBytesMax = messageBytesMax;
+  const queue = new ProposalQueue(host as unknown as ReplicaHost, () => undefined);
+
+  queue.push(new Uint8Array(bytes));
+  expect([host.proposedBytes, host.pendingLargeBytes]).toEqual([bytes, isLarge ? bytes : 0]);
+  queue.applied(entriesOf(bytes));
+  expect(host.pendingBytes).toBe(0);
+});
+
+test("the small parts of a large proposal free its space", () => {
+  const host = new FakeHost();
+  const queue = new ProposalQueue(host as unknown as ReplicaHost, () => undefined);
+  queue.push(new Uint8Array(LARGE));
+
+  queue.applied(entriesOf(KIBIBYTE).map((entry) => ({ ...entry, type: "part" })));
+
+  expect(host.pendingLargeBytes).toBe(LARGE - KIBIBYTE);
+});
+
+test("a queue awaits capacity from a refusal until it is told, unless that wake-up is lost", () => {
+  const host = new FakeHost();
+  const queue = new ProposalQueue(host as unknown as ReplicaHost, () => undefined);
+  const push = () => queue.push(new Uint8Array(2 * KIBIBYTE));
+  const accept = (isAccepting: boolean) => () => Object.assign(host, { isAccepting });
+  const awaitsAfter = (step: () => unknown) => {
+    step();
+    return queue.awaitsCapacity;
+  };
+  const apply = () => queue.applied(entriesOf(2 * KIBIBYTE));
+
+  expect([push, push, apply, () => host.nextTurn()].map(awaitsAfter)).toEqual([false, true, true, false]);
+  expect([accept(false), push, accept(true)].map(awaitsAfter)).toEqual([false, true, false]);
+});

@@ -84,3 +84,12 @@ test("a replica that is about to join does not make up for a lost majority", asy
   expect(await hasQuorum([voter?.replicaId, 8, 9])).toBe(false);
   expect(await hasQuorum([voter?.replicaId])).toBe(true);
 });
+
+test("operators are told that two copies on two nodes survive no loss", async () => {
+  const { partitions } = leaderless(2);
+  expect(await partitions.describeSmallQuorum()).toMatch(/^The loss of either of the 2 nodes/);
+
+  await partitions.setConfig({ nodeCopies: 1 });
+
+  expect(await partitions.describeSmallQuorum()).toBeUndefined();
+});

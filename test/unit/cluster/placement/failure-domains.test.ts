@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { parseReplicationSetting } from "#base/replication-text";
 import { planMetadataMembers } from "../../../../cluster/metadata/plan-voters.ts";
 import {
+  findSpreadSingleCopies,
   findUnkeptReplication,
   spreadWarning,
   voterSpreadOf,
@@ -18,6 +19,7 @@ import {
   type Replication,
 } from "../../../../cluster/placement/replication.ts";
 import { PlacementModel, placementNodes } from "./placement-model.ts";
+import { fake } from "../fakes.ts";
 
 const parse = (text: string) => parseReplicationSetting(text) as Replication;
 
@@ -144,4 +146,15 @@ test("metadata voters in too few regions are reported", () => {
 
   expect(findUnkeptReplication(table, records, [1, 2, 3])[0]?.detail).toMatch(/metadata.*1 region/);
   expect(findUnkeptReplication(table, records, [1, 3, 4])).toEqual([]);
+});
+
+test.each([
+  [1, "1 2 3 14", [{ detail: "3 partitions on 2 machines" }]],
+  [1, "1 2 34", []],
+  [2, "1 2 3", []],
+])("with a replication of %i, partitions on the nodes %s are reported as %j", (nodeCopies, hosts, found) => {
+  const nodes = [..."aabc"].map((machine, at) => ({ nodeId: at + 1, machine }));
+  const partitions = hosts.split(" ").map((ids) => ({ replicas: [...ids].map((id) => ({ nodeId: Number(id) })) }));
+
+  expect(findSpreadSingleCopies(fake({ replication: { nodeCopies }, partitions }), fake(nodes))).toEqual(found);
 });

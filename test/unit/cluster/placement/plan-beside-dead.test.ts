@@ -4,6 +4,8 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
 import { PlacementModel, placementNodes } from "./placement-model.ts";
+import { planPlacement } from "../../../../cluster/placement/plan-placement.ts";
+import { fake } from "../fakes.ts";
 
 const copies = (nodeCopies: number) => ({ nodeCopies, zoneCopies: 1 });
 const clusters = fc.record({
@@ -59,4 +61,52 @@ test("a change turns back if the copy that was to stay is lost before the others
   model.converge();
   expect(model.nodesOf(0)).toHaveLength(1);
   expect(model.nodesOf(0)).not.toContain(chosen);
+});
+
+const STATES: Record<string, object> = {
+  down: { isAlive: false },
+  lost: { isAlive: false, isGone: true },
+  removed: { isAlive: false, isGone: true, isEligible: false },
+  draining: { isEligible: false },
+  "draining,down": { isAlive: false, isEligible: false },
+  "draining,gone": { isGone: true, isEligible: false },
+};
+
+/**
+ * Plans one partition. "12/3" has its replicas on nodes 1 and 2, and a leaving one on node 3. The
+ * replicas have ids in that order, all vote, and a "+" marks a new one.
+ */
+function replan(states: string, placement: string, nodeCopies: number, observed = {}): string {
+  const words = states.split(" ");
+  const nodes = placementNodes(words.length).map((node, at) => ({ ...node, ...STATES[words[at] ?? ""] }));
+  const members: number[] = [];
+  const [replicas, leaving] = placement.split("/").map((ids) => [...ids].map((id) => ({ nodeId: Number(id), replicaId: members.push(members.length + 1) })));
+  const table = planInitialTable({ partitionCount: 1, nodes: placementNodes(3), replication: copies(nodeCopies) });
+  const partitions = [{ ...table.partitions[0], replicas, leaving, nextReplicaId: 20 }];
+  const group = { leaderNode: 1, voters: members, members, isJoint: false, isKnown: true, ...observed };
+  const planned = planPlacement({ table: fake({ ...table, partitions }), nodes, groups: new Map([[0, group]]), changesPerNodeMax: 9 })?.partitions[0];
+  if (planned === undefined) return "unchanged";
+  return [planned.replicas, planned.leaving].map((all) => all.map(({ nodeId, replicaId }) => `${nodeId}${replicaId < 20 ? "" : "+"}`).sort().join("")).join("/");
+}
+
+test.each([
+  ["up up lost", "3/12", 1, {}, "12/3"],
+  ["up up lost up", "3/12", 1, {}, "12/3"],
+  ["up up down", "3/12", 1, {}, "unchanged"],
+  ["up up lost up", "3/12", 1, { isJoint: true }, "4+/123"],
+  ["up up lost", "3/12", 1, { voters: [1, 2] }, "1/23"],
+  ["up down lost", "3/12", 1, {}, "1/23"],
+  ["up up lost", "13/12", 2, {}, "12/13"],
+  ["up up lost", "13/", 2, { voters: [1] }, "12+3/"],
+  ["up up lost up", "123/4", 2, {}, "unchanged"],
+  ["up draining lost down", "234/1", 2, {}, "124/3"],
+  ["up down lost", "23/1", 2, {}, "unchanged"],
+  ["up up removed down", "123/", 2, {}, "12/3"],
+  ["up up lost down", "123/", 2, {}, "unchanged"],
+  ["up up draining,down down", "123/", 2, {}, "unchanged"],
+  ["up up draining,gone down", "123/", 2, {}, "unchanged"],
+  ["up down draining", "123/", 2, {}, "unchanged"],
+  ["up up up", "123/", 1, { leaderNode: 2 }, "2/13"],
+])("the nodes '%s' turn %s of %i copies and %j into %s", (states, before, count, group, planned) => {
+  expect(replan(states, before, count, group)).toBe(planned);
 });

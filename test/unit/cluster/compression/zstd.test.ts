@@ -1,0 +1,24 @@
+import { PassThrough } from "node:stream";
+import { expect, test } from "vitest";
+import { createTransform } from "../../../../cluster/compression/zstd.ts";
+import { fake } from "../fakes.ts";
+
+test.each([
+  ["works", {}, 7, [false]],
+  ["has no handle", { _handle: undefined }, 1, [false]],
+  ["has no state", { _writeState: undefined }, 1, [false]],
+  ["leaves input", { _writeState: [3, 1] }, 1, [true, true]],
+  ["fails", { destroyed: true }, 1, [true, true]],
+])("a transform falls back, and replaces its stream, only if it must: it %s", (_, change, length, destroyed) => {
+  const streams: PassThrough[] = [];
+  const open = () => {
+    const native = { _handle: { writeSync() {} }, _writeState: [3, 0], ...change };
+    streams.unshift(Object.assign(new PassThrough(), native));
+    return streams[0];
+  };
+  const transform = createTransform(fake(open), () => Uint8Array.of(1));
+
+  const lengths = [1, 2].map(() => transform(new Uint8Array(5), new Uint8Array(10)));
+
+  expect([lengths, streams.map((each) => each.destroyed)]).toEqual([[length, length], destroyed]);
+});

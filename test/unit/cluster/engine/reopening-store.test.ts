@@ -1,0 +1,71 @@
+import { Readable } from "node:stream";
+import { expect, test, vi } from "vitest";
+import { type KeyRange, MemoryEngine, type ReadOnlyStore, type ScanOptions, WriteBatch } from "#engine";
+import { ReopeningStore } from "../../../../cluster/engine/reopening-store.ts";
+import { fake } from "../fakes.ts";
+
+const MISSING = new Error("000009.blob: No such file or directory");
+const KEY = Uint8Array.of(1);
+
+/** The first views fail: a read immediately, and an iteration after some rows. */
+async function start(failingViews: number, error = MISSING, rowsPerView = 0) {
+  const [engine, batch] = [new MemoryEngine(), new WriteBatch()];
+  for (let key = 0; key < 9; key++) batch.put(Uint8Array.of(key), KEY);
+  await engine.write(batch);
+  const closed: number[] = [];
+  let count = 0;
+  const open = vi.fn(async () => {
+    const view = count++;
+    return fake<ReadOnlyStore>({
+      get: async () => (view < failingViews ? Promise.reject(error) : KEY),
+      async *iterate(range: KeyRange, options: ScanOptions) {
+        for (const [at, row] of (await engine.scan(range, options)).entries()) {
+          if (view < failingViews && at === rowsPerView) throw error;
+          yield row;
+        }
+      },
+      close: async () => closed.push(view),
+    });
+  });
+  const store = new ReopeningStore(await open(), open);
+  const walk = (options = {}) => Readable.from(store.iterate({ start: KEY, end: Uint8Array.of(8) }, options)).map(({ key }) => key[0]).toArray();
+  return { store, open, closed, walk };
+}
+
+test.each([
+  [0, MISSING, "fulfilled", []],
+  [3, MISSING, "fulfilled", [0, 1, 2]],
+  [4, MISSING, "rejected", [0, 1, 2]],
+  [1, new Error("000009.sst: No such file"), "rejected", []],
+])("a read that fails in %i views with %s is %s", async (views, error, status, closed) => {
+  const [reader, walker] = [await start(views, error), await start(views, error)];
+
+  expect(await Promise.allSettled([reader.store.get(KEY), walker.walk()])).toMatchObject([{ status }, { status }]);
+  expect([reader.closed, walker.closed]).toEqual([closed, closed]);
+});
+
+test.each([
+  [{}, [1, 2, 3, 4, 5, 6, 7]],
+  [{ reverse: true }, [7, 6, 5, 4, 3, 2, 1]],
+  [{ limit: 3 }, [1, 2, 3]],
+])("an iteration with %j continues for as long as each view yields a row", async (options, keys) => {
+  const { walk } = await start(20, MISSING, 1);
+
+  expect(await walk(options)).toEqual(keys);
+});
+
+test("concurrent reads share one new view, and each view is closed once", async () => {
+  const { store, closed } = await start(1);
+
+  expect(await Promise.all([store.get(KEY), store.get(KEY)])).toEqual([KEY, KEY]);
+  await store.close();
+  expect(closed).toEqual([0, 1]);
+});
+
+test("a failure to reopen fails the read, but not the closing", async () => {
+  const { store, open } = await start(1);
+  open.mockRejectedValue(new Error("EMFILE"));
+
+  await expect(store.get(KEY)).rejects.toThrow("EMFILE");
+  await expect(store.close()).resolves.toBeUndefined();
+});
