@@ -18,6 +18,7 @@ test.for(["127.0.0.1", undefined])(
     for (const system of hasLsof ? [operatingSystem, OTHER_UNIX] : [operatingSystem]) {
       const found = await system.listeners(({ id }) => id === process.pid);
       expect(found).toContainEqual(expect.objectContaining({ port, folder: process.cwd() }));
+      expect(await system.listeners(() => false)).toEqual([]);
     }
   },
 );

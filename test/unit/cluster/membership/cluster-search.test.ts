@@ -15,6 +15,7 @@ import {
   type ProvisioningMode,
 } from "../../../../cluster/membership/founder-choice.ts";
 import type { NodeRegistration } from "../../../../cluster/membership/register-node.ts";
+import { surroundings } from "../fakes.ts";
 
 const SEED = "http://node-1:5122";
 
@@ -210,4 +211,14 @@ test("a node whose seed takes TLS only creates no cluster, even when it is asked
 
   expect(end).toMatchObject({ message: expect.stringContaining("--join-token") });
   expect(JSON.stringify([String(end), warnings])).not.toMatch(/provision/i);
+});
+
+test.each([[[], "knows no other node"], [[SEED], "ECONNREFUSED"]])("with the seeds %j, health and the log say: %s", async (seedAddresses, reason) => {
+  const { options, reported } = surroundings();
+  const refused = new ClusterError("NODE_UNREACHABLE", "connect ECONNREFUSED");
+
+  const { warnings } = await searchInVain(refused, 12_000, "never", { seedAddresses, conditions: { ...options.conditions, clear() {} } });
+
+  expect(reported["START_WAITS"]?.[0]?.detail).toContain(reason);
+  expect(JSON.stringify(warnings)).toContain(reason);
 });

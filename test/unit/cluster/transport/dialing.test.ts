@@ -9,6 +9,8 @@ import { HostAddresses } from "../../../../cluster/transport/host-addresses.ts";
 import { DEFAULT_TRANSPORT_SETTINGS } from "../../../../cluster/transport/link-environment.ts";
 import { clusterTiming } from "../../../../src/node/settings.ts";
 import { SimWorld } from "../../../simulation/sim-world.ts";
+import { countLeftTimers } from "../fakes.ts";
+import { fakeLink } from "./fake-link.ts";
 
 test.each([
   ["# defaults", 1_200, 1_000],
@@ -114,4 +116,37 @@ describe("the addresses of a host", () => {
     expect(later).not.toBe(first);
     expect(await later).toEqual(await first);
   });
+});
+
+test.each([["succeed", 999, 600], ["succeed", 1_000, 1_200], ["cancel", 999, 1_200], ["cancel", 1_000, 2_400]] as const)("a dial with 2 s that must %s after %i ms leaves %i ms for an address", async (end, ms, addressMs) => {
+  const { world, environment } = fakeLink();
+  const deadline = new DialDeadline(environment, 2);
+  deadline.start(() => undefined);
+  await world.runFor(ms);
+
+  if (end === "succeed") deadline.step("greeting");
+  deadline[end]();
+  deadline.step("tls");
+  expect(await countLeftTimers(world)).toBe(0);
+  deadline.cancel();
+
+  expect([deadline.addressMs, deadline.greetingMs]).toEqual([addressMs, 0]);
+});
+
+test("the first step of a dial is the look-up", async () => {
+  const { world, environment } = fakeLink();
+
+  const missed = new Promise((resolve) => new DialDeadline(environment).start(resolve));
+
+  expect(await world.settle(missed)).toBe("no answer from the name server within 1000 ms");
+});
+
+test("the 1,024 names that were resolved last are remembered", async () => {
+  const { environment: { hosts }, lookUp } = fakeLink();
+  for (const name of [...Array(1_024).keys(), 0, 1_024]) await hosts.resolve(`n${name}`);
+  lookUp.mockRejectedValue(new Error("EAI_AGAIN"));
+
+  const found = await Promise.allSettled(["n0", "n1", "n2"].map((name) => hosts.resolve(name)));
+
+  expect(found.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "fulfilled"]);
 });

@@ -161,3 +161,10 @@ describe("the timeout during a recovery", () => {
     expect(ping(1_000, { busyShare: 1 })).toBe(timeoutMs);
   });
 });
+
+test("the echo of a far peer may take a round trip longer", () => {
+  detector.latency.add(300);
+  detector.hear(nowMs + 2_000);
+
+  expect(detector.deadlineMs).toBe(nowMs + 2_700);
+});

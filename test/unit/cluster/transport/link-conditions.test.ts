@@ -7,6 +7,7 @@ import { LinkConditions } from "../../../../cluster/transport/link-conditions.ts
 import type { RelayRoute } from "../../../../cluster/transport/relay-routes.ts";
 import { findProblems } from "../../../../src/core/cluster-status/cluster-problems.ts";
 import { SimWorld } from "../../../simulation/sim-world.ts";
+import { countLeftTimers } from "../fakes.ts";
 
 function watch() {
   const world = new SimWorld(1);
@@ -25,7 +26,7 @@ function watch() {
   const note = (cause: PeerChangeCause) =>
     links.note({ nodeId: 2, isAlive: peer.state === "up", cause, generation: 1 });
   const said = () => [...found].flatMap(([code, all]) => all.map((it) => `${code} ${it.detail}`));
-  return { world, peer, routes, found, note, said };
+  return { world, links, peer, routes, found, note, said };
 }
 
 test("the error of a dial is reported, under the code that fits, until the peer is up", async () => {
@@ -52,6 +53,7 @@ test("the error of a dial is reported, under the code that fits, until the peer 
 test.each([
   [4, 1_000, []],
   [9, 60_000, []],
+  [5, 45_000, ["LINK_UNSTABLE 5 times to n2:5122"]],
   [5, 30_000, ["LINK_UNSTABLE 5 times to n2:5122"]],
 ])("%i reconnects, %i ms apart, are reported as %j", async (count, gapMs, expected) => {
   const { world, note, said } = watch();
@@ -87,4 +89,33 @@ test.each([
   const { weaknesses } = findProblems({ nodes, partitions: [] } as unknown as StatusReply);
 
   expect(weaknesses.map(({ message }) => message)).toEqual(expected);
+});
+
+test.each([["restarted", 0], ["removed", 0], ["silent", 1]] as const)("an unstable link to a peer that is %s leaves %i conditions", (cause, count) => {
+  const { note, said } = watch();
+  for (let i = 0; i < 5; i++) note("reconnected");
+
+  note(cause);
+
+  expect(said()).toHaveLength(count);
+});
+
+test("a peer that is down without an error of a dial is not reported", () => {
+  const { peer, note, said } = watch();
+  peer.state = "down";
+
+  note("silent");
+
+  expect(said()).toEqual([]);
+});
+
+test("no timer is left or set after closing", async () => {
+  const { world, links, note } = watch();
+  note("reconnected");
+  note("reconnected");
+
+  links.close();
+  note("reconnected");
+
+  expect(await countLeftTimers(world)).toBe(0);
 });

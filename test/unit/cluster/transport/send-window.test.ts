@@ -157,3 +157,41 @@ test("a pause before the first acknowledgement does not widen the window", () =>
 
   expect(window.freeBytes).toBe(freeBytes);
 });
+
+test("the first byte gets a probe, and so does every 256 KiB after it", () => {
+  const window = new SendWindow({ monotonicMs: () => 0 });
+  window.acknowledge();
+
+  expect([1, MIB / 4 - 1, 1].map((bytes) => window.noteSent(bytes))).toEqual([true, false, true]);
+  expect(window.freeBytes).toBe(0.75 * MIB - 1);
+});
+
+/** `probe` sends two probes that are 1 MiB apart, and returns the window in MiB afterwards. */
+function windowAt(roundTripMs: number) {
+  const time = { nowMs: 9_000 };
+  const window = new SendWindow({ monotonicMs: () => time.nowMs });
+  const probe = (transferMs: number): number => {
+    for (let i = 0; i < 2; i++) window.noteSent(MIB);
+    for (const ms of [roundTripMs, transferMs]) {
+      time.nowMs += ms;
+      window.acknowledge();
+    }
+    return window.freeBytes / MIB;
+  };
+  probe(0);
+  return { time, probe };
+}
+
+test.each([[40, 16, 5], [156, 32, 8], [2, 0, 4], [40, 1, 16], [40, 128, 1]])("a round trip of %i ms and %i ms for a MiB give a window of %i MiB", (tripMs, ms, mib) => {
+  expect(windowAt(tripMs).probe(ms)).toBe(mib);
+});
+
+test.each([[0, 140, 5], [0, 141, 1], [5_000, 140, 5], [5_001, 140, 1]])("%i ms after a window of 5 MiB was confirmed, a delay of %i ms leaves %i", (restMs, ms, mib) => {
+  const { time, probe } = windowAt(40);
+  probe(16);
+  probe(16);
+
+  time.nowMs += restMs;
+
+  expect(probe(ms)).toBe(mib);
+});
