@@ -420,7 +420,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     this.directory = directory;
     this.#options = options;
     this.#reclaimer = new BlobReclaimer(session, directory, (error) => {
-      if (error !== undefined) this.noted(error);
+      this.noted(error);
       options.onReclaimOutcome?.(error);
     });
   }

@@ -162,8 +162,7 @@ export class StoreRepair {
     const sourcesOf = (replica: Replica) => otherReplicasOf(replica, node.documents);
     this.#node = { ...node, images: new ImageExchange({ ...node, scheduler, logger, sourcesOf }) };
     if (this.isDamaged) this.#startRepair();
-    const { lost, replacements } = this.#file.record;
-    if (lost.length + replacements.length > 0) this.#inBackground(this.#followRebuild(node));
+    this.#inBackground(this.#followRebuild(node));
   }
 
   /** Starts a replica. One that has lost its state first waits for an image, in the background. */
