@@ -77,7 +77,11 @@ test("a write to a connection that was reset is an error of its socket", async (
   expect(await failed).toMatchObject([{ code: expect.stringMatching(/EPIPE|ECONNRESET/) }]);
 });
 
-test.each([["owned", false, "ab"], ["borrowed", false, "bb"], ["borrowed", true, "ab"]] as const)("two %s reads, with a pause (%s), later hold %s", async (ownership, pauses, held) => {
+test.each([
+  ["owned", false, "ab"],
+  ["borrowed", false, "bb"],
+  ["borrowed", true, "ab"],
+] as const)("two %s reads, with a pause (%s), later hold %s", async (ownership, pauses, held) => {
   const parts: Buffer[] = [];
   const receive = (bytes: Buffer) => {
     if (parts.push(bytes) === 1) client.end("b");

@@ -42,7 +42,13 @@ test.each([
 
 test("a node is cut off after four checks in a row without a majority", async () => {
   const obstacleAfter = await start("123", ["123"]);
-  const steps = [["1", 3], ["12", 1], ["1", 3], ["1", 1], ["12345", 1]] as const;
+  const steps = [
+    ["1", 3],
+    ["12", 1],
+    ["1", 3],
+    ["1", 1],
+    ["12345", 1],
+  ] as const;
 
   const obstacles = steps.map(([living, checks]) => obstacleAfter(living, checks));
 

@@ -18,7 +18,7 @@ import {
   WriteBatch,
 } from "#engine";
 import { jsonBytes } from "#fixtures/real-work/records";
-import { lastFileToMove } from "../../../../cluster/engine/blob-reclaimer.ts";
+import { BlobReclaimer, lastFileToMove } from "../../../../cluster/engine/blob-reclaimer.ts";
 
 const ALL = { start: new Uint8Array(0), end: new Uint8Array(0) };
 const TEXT = jsonBytes(1, 200_000);
@@ -190,4 +190,16 @@ test("a rewrite takes the oldest files by their live bytes, and not by their num
   const files = sizes.map((liveBytes, i) => ({ number: i + 1, liveBytes }));
 
   expect([29, 30, 120].map((space) => lastFileToMove(files, space))).toEqual([undefined, 1, 2]);
+});
+
+test("the reclaimer hears of each write, and ends with its engine", async () => {
+  const noteWrite = vi.spyOn(BlobReclaimer.prototype, "noteWrite");
+
+  await store([keyOf(0)]);
+  await engine.close();
+  const counts = [noteWrite.mock.calls.length, vi.getTimerCount()];
+  noteWrite.mockRestore();
+  engine = await openRocksDbEngine(folder);
+
+  expect(counts).toEqual([1, 0]);
 });

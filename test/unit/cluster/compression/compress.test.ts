@@ -153,14 +153,22 @@ test("a value of 16 MiB is the largest that is compressed or read", () => {
   expect(() => decompress(longer)).toThrow("corrupt header or length");
 });
 
-test.each([[139, 0, true], [140, 0, false], [200, 31, false], [200, 32, true]])("a sample with %i values and %i zeros is worth a try: %s", (values, zeros, isTried) => {
+test.each([
+  [139, 0, true],
+  [140, 0, false],
+  [200, 31, false],
+  [200, 32, true],
+])("a sample with %i values and %i zeros is worth a try: %s", (values, zeros, isTried) => {
   const plain = Buffer.alloc(256 * 40, "w");
   for (let at = 0; at < 256; at++) plain[40 * at] = at < zeros ? 0 : 1 + (at % values);
 
   expect(compress(plain) !== undefined).toBe(isTried);
 });
 
-test.each([[9_000, false], [11_000, true]])("%i bytes of text beside 70,000 that hardly shrink save an eighth: %s", (length, saves) => {
+test.each([
+  [9_000, false],
+  [11_000, true],
+])("%i bytes of text beside 70,000 that hardly shrink save an eighth: %s", (length, saves) => {
   const dense = noiseOf(70_000).map((byte) => byte % 136);
   const plain = Buffer.concat([fieldOf(Buffer.alloc(length, "w")), fieldOf(dense)]);
 

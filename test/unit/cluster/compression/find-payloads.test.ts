@@ -23,5 +23,9 @@ test.each([
   ["12 levels", nested(12), "36-8228"],
   ["13 levels", nested(13), "36-8231"],
 ])("the payloads of %s are the innermost large fields, or else all bytes", (_, bytes, ranges) => {
-  expect(findPayloads(bytes).map((range) => range.join("-")).join(" ")).toBe(ranges);
+  expect(
+    findPayloads(bytes)
+      .map((range) => range.join("-"))
+      .join(" "),
+  ).toBe(ranges);
 });

@@ -3,10 +3,22 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import { BlobReclaimer, type CompactableSession } from "../../../../cluster/engine/blob-reclaimer.ts";
+import {
+  BlobReclaimer,
+  type CompactableSession,
+} from "../../../../cluster/engine/blob-reclaimer.ts";
 
 const MIB = 2 ** 20;
-const STORE = { files: 4, blobs: 30, garbage: 0, tables: 1, snapshots: 0, live: 5, free: 9_000, disk: 9_000 };
+const STORE = {
+  files: 4,
+  blobs: 30,
+  garbage: 0,
+  tables: 1,
+  snapshots: 0,
+  live: 5,
+  free: 9_000,
+  disk: 9_000,
+};
 const NO_SPACE = "the disk has too little free space to rewrite files";
 let store = STORE;
 
@@ -44,8 +56,14 @@ function start(change: Partial<typeof STORE> = {}) {
     const share: number | undefined = Reflect.get(call[3], "blobGarbageCollectionAgeCutoff");
     events.push(share === undefined ? "survey" : `move ${Math.floor(4 * share)}`);
   });
-  const session: CompactableSession = { getProperty: async (name) => property(name), approximateSize: async () => 0, _state: { compactRange } };
-  const reclaimer = new BlobReclaimer(session, "db", (error) => events.push((error as Error | undefined)?.message ?? "ok"));
+  const session: CompactableSession = {
+    getProperty: async (name) => property(name),
+    approximateSize: async () => 0,
+    _state: { compactRange },
+  };
+  const reclaimer = new BlobReclaimer(session, "db", (error) =>
+    events.push((error as Error | undefined)?.message ?? "ok"),
+  );
   /** Returns the number of the next check that does something, and what it does. */
   const next = async () => {
     let checks = 0;
@@ -91,10 +109,16 @@ test("a survey is repeated only after a snapshot, a write or a failure", async (
   await next();
   store.snapshots = 0;
 
-  expect([await next(), await next()]).toEqual([[12, "survey", "ok"], [12, "ok"]]);
+  expect([await next(), await next()]).toEqual([
+    [12, "survey", "ok"],
+    [12, "ok"],
+  ]);
   reclaimer.noteWrite();
   compactRange.mockRejectedValueOnce(new Error("EIO"));
-  expect([await next(), await next()]).toEqual([[1, "EIO"], [12, "survey", "ok"]]);
+  expect([await next(), await next()]).toEqual([
+    [1, "EIO"],
+    [12, "survey", "ok"],
+  ]);
 });
 
 test("a property that RocksDB lacks is reported", async () => {
@@ -117,7 +141,10 @@ test("a compaction covers all keys, in steps of 256 MiB", async () => {
 
   await next();
 
-  expect(compactRange.mock.calls.map((call) => call.slice(1, 3))).toEqual([[null, bound], [bound, null]]);
+  expect(compactRange.mock.calls.map((call) => call.slice(1, 3))).toEqual([
+    [null, bound],
+    [bound, null],
+  ]);
 });
 
 test("a compaction ends when the disk fills, and is repeated later", async () => {

@@ -1,6 +1,12 @@
 import { Readable } from "node:stream";
 import { expect, test, vi } from "vitest";
-import { type KeyValueEngine, type KeyValueReader, MemoryEngine, WriteBatch, withCompression } from "#engine";
+import {
+  type KeyValueEngine,
+  type KeyValueReader,
+  MemoryEngine,
+  WriteBatch,
+  withCompression,
+} from "#engine";
 import { withDecompression } from "../../../../cluster/engine/compressing-engine.ts";
 import { fake } from "../fakes.ts";
 
@@ -16,7 +22,10 @@ function put(engine: KeyValueEngine, values: readonly Uint8Array[], batch = new 
 async function start(lengths: readonly number[], mayCompress = true) {
   const [inner, pause] = [new MemoryEngine(), vi.fn(async () => undefined)];
   const engine = await withCompression(inner, () => mayCompress, pause);
-  await put(engine, lengths.map((length) => new Uint8Array(length)));
+  await put(
+    engine,
+    lengths.map((length) => new Uint8Array(length)),
+  );
   return { inner, engine, pause };
 }
 
@@ -24,14 +33,25 @@ async function lengthsOf(reader: KeyValueReader, range = ALL, bytesMax = Infinit
   return (await reader.scan(range, { bytesMax })).map(({ value }) => value.length);
 }
 
-test.each([[8_191, true, false], [8_192, true, true], [8_192, false, false]])("%i bytes, if the format's consent is %s, are compressed: %s", async (length, may, are) => {
+test.each([
+  [8_191, true, false],
+  [8_192, true, true],
+  [8_192, false, false],
+])("%i bytes, if the format's consent is %s, are compressed: %s", async (length, may, are) => {
   const { inner, engine, pause } = await start([length, 20], may);
   const stored = await lengthsOf(inner);
 
   expect([stored[0], stored.includes(length)]).toEqual(are ? [16, false] : [length, true]);
-  const reopened = [await withCompression(inner, () => false), await withDecompression(inner, pause)];
+  const reopened = [
+    await withCompression(inner, () => false),
+    await withDecompression(inner, pause),
+  ];
   for (const reader of [engine, engine.snapshot(), ...reopened]) {
-    const values = [await reader.get(key(0)), await reader.get(key(9)), ...(await reader.getMany([key(9), key(0)]))];
+    const values = [
+      await reader.get(key(0)),
+      await reader.get(key(9)),
+      ...(await reader.getMany([key(9), key(0)])),
+    ];
     expect(values.map((value) => value?.length)).toEqual([length, undefined, undefined, length]);
     expect(await lengthsOf(reader)).toEqual([length, 20]);
     expect(await lengthsOf(reader, { start: key(1), end: EMPTY })).toEqual([20]);
@@ -59,7 +79,12 @@ test("a value that only resembles a compressed one is returned as it is", async 
   expect(await lengthsOf(engine)).toEqual([16, stored.length, stored.length]);
 });
 
-test.each([[9_000, 1], [9_001, 3], [18_005, 3], [18_006, 4]])("a page of %i bytes ends with a decompressed row, after %i rows", async (bytesMax, count) => {
+test.each([
+  [9_000, 1],
+  [9_001, 3],
+  [18_005, 3],
+  [18_006, 4],
+])("a page of %i bytes ends with a decompressed row, after %i rows", async (bytesMax, count) => {
   const { engine } = await start([9_000, 5, 9_000, 9_000]);
 
   expect(await lengthsOf(engine, ALL, bytesMax)).toHaveLength(count);

@@ -1,6 +1,12 @@
 import { Readable } from "node:stream";
 import { expect, test, vi } from "vitest";
-import { type KeyRange, MemoryEngine, type ReadOnlyStore, type ScanOptions, WriteBatch } from "#engine";
+import {
+  type KeyRange,
+  MemoryEngine,
+  type ReadOnlyStore,
+  type ScanOptions,
+  WriteBatch,
+} from "#engine";
 import { ReopeningStore } from "../../../../cluster/engine/reopening-store.ts";
 import { fake } from "../fakes.ts";
 
@@ -28,7 +34,10 @@ async function start(failingViews: number, error = MISSING, rowsPerView = 0) {
     });
   });
   const store = new ReopeningStore(await open(), open);
-  const walk = (options = {}) => Readable.from(store.iterate({ start: KEY, end: Uint8Array.of(8) }, options)).map(({ key }) => key[0]).toArray();
+  const walk = (options = {}) =>
+    Readable.from(store.iterate({ start: KEY, end: Uint8Array.of(8) }, options))
+      .map(({ key }) => key[0])
+      .toArray();
   return { store, open, closed, walk };
 }
 
@@ -40,7 +49,10 @@ test.each([
 ])("a read that fails in %i views with %s is %s", async (views, error, status, closed) => {
   const [reader, walker] = [await start(views, error), await start(views, error)];
 
-  expect(await Promise.allSettled([reader.store.get(KEY), walker.walk()])).toMatchObject([{ status }, { status }]);
+  expect(await Promise.allSettled([reader.store.get(KEY), walker.walk()])).toMatchObject([
+    { status },
+    { status },
+  ]);
   expect([reader.closed, walker.closed]).toEqual([closed, closed]);
 });
 
@@ -48,11 +60,14 @@ test.each([
   [{}, [1, 2, 3, 4, 5, 6, 7]],
   [{ reverse: true }, [7, 6, 5, 4, 3, 2, 1]],
   [{ limit: 3 }, [1, 2, 3]],
-])("an iteration with %j continues for as long as each view yields a row", async (options, keys) => {
-  const { walk } = await start(20, MISSING, 1);
+])(
+  "an iteration with %j continues for as long as each view yields a row",
+  async (options, keys) => {
+    const { walk } = await start(20, MISSING, 1);
 
-  expect(await walk(options)).toEqual(keys);
-});
+    expect(await walk(options)).toEqual(keys);
+  },
+);
 
 test("concurrent reads share one new view, and each view is closed once", async () => {
   const { store, closed } = await start(1);

@@ -161,7 +161,7 @@ test("links stay awake while this node or a peer sees a late one", () => {
   expect(needsPingsAfter(20)).toBe(false);
 });
 
-test("Raft hears once that a peer's disk hangs, and once that it works, until it stops watching", () => {
+test("Raft hears once that a peer's disk hangs or works again, until it stops watching", () => {
   const { monitor, hear } = start([2]);
   const [onChange, stopInner] = [vi.fn(), vi.fn()];
   const peers = writingPeers(

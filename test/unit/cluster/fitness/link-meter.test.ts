@@ -15,7 +15,7 @@ function lateSecondsOf(ping: { rttMs: number; bytes?: number; isLoaded?: boolean
   return meter.lateSeconds;
 }
 
-test("the meter counts late pings, unless distance, traffic or the peer's load explains them", () => {
+test("the meter counts late pings, unless distance, traffic or load explains them", () => {
   expect(lateSecondsOf({ rttMs: 600 })).toBe(10);
   expect(lateSecondsOf({ rttMs: 320 })).toBe(0);
   expect(lateSecondsOf({ rttMs: 600, bytes: 1_000_000 })).toBe(0);

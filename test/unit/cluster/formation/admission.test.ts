@@ -10,5 +10,7 @@ test.each([
   const calls = { callAddress: () => Promise.reject(errorWithCode(code)) };
   const admission = new NodeAdmission(fake({ calls, metadata: { get() {} } }));
 
-  await expect(admission.answer(encodeJson({ nodeName: "n2", address: "n2:1" }))).rejects.toThrow(remedy);
+  await expect(admission.answer(encodeJson({ nodeName: "n2", address: "n2:1" }))).rejects.toThrow(
+    remedy,
+  );
 });

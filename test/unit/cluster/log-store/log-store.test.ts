@@ -9,7 +9,16 @@ async function open() {
   const { world, options, logged } = surroundings();
   const [disk, onWritten] = [new SimDisk(world), vi.fn()];
   disk.faults.latencyMs = [50, 50];
-  const store = await LogStore.open({ ...options, directory: "log", disk: disk.mount(world.process()), segmentBytes: 4_096, onWritten, onDurable() {}, onDiskFull() {}, onFatal() {} });
+  const store = await LogStore.open({
+    ...options,
+    directory: "log",
+    disk: disk.mount(world.process()),
+    segmentBytes: 4_096,
+    onWritten,
+    onDurable() {},
+    onDiskFull() {},
+    onFatal() {},
+  });
   store.createGroup(0, TRIO);
   return { world, logged, disk, store, log: store.group(0), onWritten };
 }
@@ -44,7 +53,11 @@ test("a log adds up what compression has saved", async () => {
   const { store, log } = await open();
   const entry = { term: 1, type: "normal", data: Buffer.from("005a73f700000100", "hex") } as const;
 
-  store.append(log, [1, 2].map((index) => ({ ...entry, index })), undefined);
+  store.append(
+    log,
+    [1, 2].map((index) => ({ ...entry, index })),
+    undefined,
+  );
 
   expect(log.unflushedSavings).toBe(512);
 });

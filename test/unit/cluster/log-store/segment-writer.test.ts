@@ -10,7 +10,10 @@ async function fillSeven(spareBytes = 4_001) {
   const simulated = new SimDisk(world);
   simulated.faults.spareBytes = spareBytes;
   const disk = simulated.mount(world.process());
-  const writer = new SegmentWriter({ ...options, disk, salt: 1, segmentBytes: 1_000, onDiskFull() {}, onFailure() {} }, []);
+  const writer = new SegmentWriter(
+    { ...options, disk, salt: 1, segmentBytes: 1_000, onDiskFull() {}, onFailure() {} },
+    [],
+  );
   const write = (then = (): void => undefined) => {
     writer.write([new Uint8Array(900)], then);
     return world.runFor(10);
@@ -18,18 +21,28 @@ async function fillSeven(spareBytes = 4_001) {
   for (let i = 0; i < 8; i++) await write();
   const segmentsAfter = async (ms: number) => {
     await world.runFor(ms);
-    return disk.list().flatMap(({ name }) => segmentSequenceOf(name) ?? []).join("");
+    return disk
+      .list()
+      .flatMap(({ name }) => segmentSequenceOf(name) ?? [])
+      .join("");
   };
   return { world, disk, faults: simulated.faults, writer, write, segmentsAfter };
 }
 
-test.each([[4_001, 3, "234567"], [4_001, 7, "34567"], [4_000, 7, "7"]])("with %i bytes to spare, freeing the segments below %i leaves %s", async (bytes, below, left) => {
-  const { writer, segmentsAfter } = await fillSeven(bytes);
+test.each([
+  [4_001, 3, "234567"],
+  [4_001, 7, "34567"],
+  [4_000, 7, "7"],
+])(
+  "with %i bytes to spare, freeing the segments below %i leaves %s",
+  async (bytes, below, left) => {
+    const { writer, segmentsAfter } = await fillSeven(bytes);
 
-  writer.removeBelow(below);
+    writer.removeBelow(below);
 
-  expect(await segmentsAfter(10)).toBe(left);
-});
+    expect(await segmentsAfter(10)).toBe(left);
+  },
+);
 
 test("a freed segment becomes the spare, and the others wait for 30 s from then on", async () => {
   const { disk, writer, write, segmentsAfter } = await fillSeven();

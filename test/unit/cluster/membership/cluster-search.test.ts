@@ -213,11 +213,17 @@ test("a node whose seed takes TLS only creates no cluster, even when it is asked
   expect(JSON.stringify([String(end), warnings])).not.toMatch(/provision/i);
 });
 
-test.each([[[], "knows no other node"], [[SEED], "ECONNREFUSED"]])("with the seeds %j, health and the log say: %s", async (seedAddresses, reason) => {
+test.each([
+  [[], "knows no other node"],
+  [[SEED], "ECONNREFUSED"],
+])("with the seeds %j, health and the log say: %s", async (seedAddresses, reason) => {
   const { options, reported } = surroundings();
   const refused = new ClusterError("NODE_UNREACHABLE", "connect ECONNREFUSED");
 
-  const { warnings } = await searchInVain(refused, 12_000, "never", { seedAddresses, conditions: { ...options.conditions, clear() {} } });
+  const { warnings } = await searchInVain(refused, 12_000, "never", {
+    seedAddresses,
+    conditions: { ...options.conditions, clear() {} },
+  });
 
   expect(reported["START_WAITS"]?.[0]?.detail).toContain(reason);
   expect(JSON.stringify(warnings)).toContain(reason);

@@ -5,7 +5,15 @@ import { fake, surroundings } from "../fakes.ts";
 
 test("a node blames its own address only for silent members that it can dial", async () => {
   const { world, options, reported } = surroundings();
-  const nodes = [{}, {}, { isAlive: true }, { address: "" }, { dialError: "no route" }].map((change, at) => ({ nodeId: at + 1, nodeName: "n", address: "host:1", isAlive: false, ...change }));
+  const nodes = [{}, {}, { isAlive: true }, { address: "" }, { dialError: "no route" }].map(
+    (change, at) => ({
+      nodeId: at + 1,
+      nodeName: "n",
+      address: "host:1",
+      isAlive: false,
+      ...change,
+    }),
+  );
   new ConnectivityProber({
     ...options,
     calls: fake({ callAddress: async () => encodeJson({ hearsCaller: false }) }),

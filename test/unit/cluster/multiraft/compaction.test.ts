@@ -2,10 +2,23 @@ import { expect, test } from "vitest";
 import { LogCompactor } from "../../../../cluster/multiraft/compaction.ts";
 import { fake } from "../fakes.ts";
 
-test.each([[9, 500], [6, 40], [1, 0]])("what compression has saved is pending until a flush (%#)", (keptFrom, bytes) => {
-  const log = { appendedBytes: 100, unflushedSavings: 7, compacted: { index: 0 }, indexBelowNewest: () => keptFrom, recordBytesUpTo: (index: number) => 20 * index };
+test.each([
+  [9, 500],
+  [6, 40],
+  [1, 0],
+])("what compression has saved is pending until a flush (%#)", (keptFrom, bytes) => {
+  const log = {
+    appendedBytes: 100,
+    unflushedSavings: 7,
+    compacted: { index: 0 },
+    indexBelowNewest: () => keptFrom,
+    recordBytesUpTo: (index: number) => 20 * index,
+  };
   const host = { limits: {}, store: { bytesToCompact: () => 500, compact() {} } };
-  const compactor = new LogCompactor(fake(host), fake({ log, members: { followers: () => [] }, node() {} }));
+  const compactor = new LogCompactor(
+    fake(host),
+    fake({ log, members: { followers: () => [] }, node() {} }),
+  );
 
   compactor.flushed(9, "request");
   log.unflushedSavings += 3;

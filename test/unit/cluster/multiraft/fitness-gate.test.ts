@@ -21,11 +21,14 @@ test("an unfit node campaigns only after four election timeouts without a leader
   expect(allowed).toEqual([false, false, true, false]);
 });
 
-test.each([undefined, { unfitness: undefined, isStalled: false }])("a node with the fitness %j appends and campaigns", (fitness) => {
-  const gate = new FitnessGate(fitness, ELECTION_MS);
+test.each([undefined, { unfitness: undefined, isStalled: false }])(
+  "a node with the fitness %j appends and campaigns",
+  (fitness) => {
+    const gate = new FitnessGate(fitness, ELECTION_MS);
 
-  expect([gate.admits(createMessage("append", 1)), gate.mayCampaign(1, 0)]).toEqual([true, true]);
-});
+    expect([gate.admits(createMessage("append", 1)), gate.mayCampaign(1, 0)]).toEqual([true, true]);
+  },
+);
 
 test("the campaigns of a group form a series while they are four timeouts apart at most", () => {
   const gate = new FitnessGate({ unfitness: {}, isStalled: false }, ELECTION_MS);

@@ -7,7 +7,8 @@ import { SimDisk } from "../../../simulation/sim-disk.ts";
 import { fake, surroundings } from "../fakes.ts";
 import { TRIO } from "../repair/damaged-node.ts";
 
-const entryAt = (index: number) => ({ index, term: 2, type: "normal", data: Uint8Array.of(1) }) as const;
+const entryAt = (index: number) =>
+  ({ index, term: 2, type: "normal", data: Uint8Array.of(1) }) as const;
 
 async function open() {
   const { world, options } = surroundings();
@@ -31,7 +32,12 @@ async function open() {
     onFatal: (error) => expect.unreachable(error.message),
   });
   const replica = multiRaft.addReplica(1, 1, TRIO);
-  const machine = { appliedIndex: 0, applyBatch: vi.fn(), onLeadership: vi.fn(), onFailure: vi.fn() };
+  const machine = {
+    appliedIndex: 0,
+    applyBatch: vi.fn(),
+    onLeadership: vi.fn(),
+    onFailure: vi.fn(),
+  };
   const hear = (type: Message["type"], fields: Partial<Message> = {}) => {
     const message = { ...createMessage(type, 1), from: 2, term: 1, ...fields };
     transport.onMessage.mock.lastCall?.[0](1, message, 2);
@@ -59,9 +65,13 @@ test.each([
   multiRaft.store.append(log, [1, 2, 3].map(entryAt), { term: 3, vote: 2, commit: 0 });
   const confState = { ...TRIO, learners: [4] };
 
-  await world.settle(multiRaft.continueBehind(replica, { index, term, confState, data: EMPTY_BYTES }));
+  await world.settle(
+    multiRaft.continueBehind(replica, { index, term, confState, data: EMPTY_BYTES }),
+  );
 
-  expect({ ...log.compacted, lastIndex: log.lastIndex(), hardState: log.hardState }).toMatchObject(row);
+  expect({ ...log.compacted, lastIndex: log.lastIndex(), hardState: log.hardState }).toMatchObject(
+    row,
+  );
   expect(log.confStateAt(index)).toEqual(confState);
 });
 
@@ -74,7 +84,9 @@ test("a node whose write hangs takes neither entries nor snapshots", async () =>
   await hear("append", { term: 2, entries: [1, 2].map(entryAt) });
   const snapshot = { group: 1, fromNode: 2, message: createMessage("snapshot", 1) };
 
-  await expect(world.settle(transport.onSnapshot.mock.lastCall?.[0](snapshot))).rejects.toThrow("hangs");
+  await expect(world.settle(transport.onSnapshot.mock.lastCall?.[0](snapshot))).rejects.toThrow(
+    "hangs",
+  );
   expect(replica.log.lastIndex()).toBe(1);
 });
 
@@ -84,23 +96,27 @@ test("an unfit node holds back only its campaigns, for four election timeouts", 
 
   for (const ms of [0, 3_999, 1]) {
     await world.runFor(ms);
-    for (const type of ["pre-vote", "append"] as const) multiRaft.send(2, 1, createMessage(type, 2));
+    for (const type of ["pre-vote", "append"] as const)
+      multiRaft.send(2, 1, createMessage(type, 2));
   }
 
   expect(sent).toEqual(["append", "append", "pre-vote", "append"]);
 });
 
-test.each([true, false])("leadership ends within a batch only on a hung disk: %s", async (hangs) => {
-  const { machine, fitness, hear, lead } = await open();
-  await lead();
-  machine.applyBatch.mockReturnValue(new Promise(() => undefined));
-  await hear("append-response", { index: 2 });
+test.each([true, false])(
+  "leadership ends within a batch only on a hung disk: %s",
+  async (hangs) => {
+    const { machine, fitness, hear, lead } = await open();
+    await lead();
+    machine.applyBatch.mockReturnValue(new Promise(() => undefined));
+    await hear("append-response", { index: 2 });
 
-  fitness.isStalled = hangs;
-  await hear("heartbeat", { term: 2 });
+    fitness.isStalled = hangs;
+    await hear("heartbeat", { term: 2 });
 
-  expect(machine.onLeadership.mock.lastCall).toMatchObject([{ isLeader: !hangs }]);
-});
+    expect(machine.onLeadership.mock.lastCall).toMatchObject([{ isLeader: !hangs }]);
+  },
+);
 
 test("a state machine hears that an error has stopped its replica", async () => {
   const { machine, hear, lead } = await open();

@@ -220,16 +220,19 @@ test.each([
   [64 * KIBIBYTE + 1, LARGE, true],
   [100, 100, false],
   [101, 100, true],
-])("a proposal of %i bytes, with messages of %i, is large: %s", (bytes, messageBytesMax, isLarge) => {
-  const host = new FakeHost();
-  host.limits.messageBytesMax = messageBytesMax;
-  const queue = new ProposalQueue(host as unknown as ReplicaHost, () => undefined);
+])(
+  "a proposal of %i bytes, with messages of %i, is large: %s",
+  (bytes, messageBytesMax, isLarge) => {
+    const host = new FakeHost();
+    host.limits.messageBytesMax = messageBytesMax;
+    const queue = new ProposalQueue(host as unknown as ReplicaHost, () => undefined);
 
-  queue.push(new Uint8Array(bytes));
-  expect([host.proposedBytes, host.pendingLargeBytes]).toEqual([bytes, isLarge ? bytes : 0]);
-  queue.applied(entriesOf(bytes));
-  expect(host.pendingBytes).toBe(0);
-});
+    queue.push(new Uint8Array(bytes));
+    expect([host.proposedBytes, host.pendingLargeBytes]).toEqual([bytes, isLarge ? bytes : 0]);
+    queue.applied(entriesOf(bytes));
+    expect(host.pendingBytes).toBe(0);
+  },
+);
 
 test("the small parts of a large proposal free its space", () => {
   const host = new FakeHost();
@@ -252,6 +255,11 @@ test("a queue awaits capacity from a refusal until it is told, unless that wake-
   };
   const apply = () => queue.applied(entriesOf(2 * KIBIBYTE));
 
-  expect([push, push, apply, () => host.nextTurn()].map(awaitsAfter)).toEqual([false, true, true, false]);
+  expect([push, push, apply, () => host.nextTurn()].map(awaitsAfter)).toEqual([
+    false,
+    true,
+    true,
+    false,
+  ]);
   expect([accept(false), push, accept(true)].map(awaitsAfter)).toEqual([false, true, false]);
 });

@@ -28,7 +28,9 @@ function start(given: Situation = {}) {
   const confState = { voters: [11, 12, 13] };
   const status = { role: "leader", term: 4, commit: 10, progress, confState, ...given.status };
   const replica = {
-    group: 2, partitionId: 1, isLeader: true,
+    group: 2,
+    partitionId: 1,
+    isLeader: true,
     status: () => status,
     nodeOf: (id: number) => id - 10,
     transferLeadership: (node: number) => transfers.push(`${node} at ${world.nowMs}`),
@@ -43,13 +45,17 @@ function start(given: Situation = {}) {
   const multiRaft = {
     isDiskFull: false,
     replicas: () => [replica, { isLeader: false, status: () => ({ role: "follower" }) }],
-    send: (node: number, _: number, { type, to, term }: Message) => sent.push(`${type} of term ${term} to ${to} on ${node}`),
+    send: (node: number, _: number, { type, to, term }: Message) =>
+      sent.push(`${type} of term ${term} to ${to} on ${node}`),
   };
   const parts = {
     options,
     membership: { self: nodes[0], nodes: () => nodes },
     transport: { isAlive: (node: number) => node !== given.down, call },
-    fitness: { vitalsOf: (node: number) => (node === 2 ? given.vitals : undefined), ...given.fitness },
+    fitness: {
+      vitalsOf: (node: number) => (node === 2 ? given.vitals : undefined),
+      ...given.fitness,
+    },
     multiRaft,
   };
   const handover = new LeadershipHandover(fake(parts));
@@ -62,13 +68,16 @@ test.each<[Situation, string[]]>([
   [{ fitness: UNFIT, status: { commit: 11 } }, []],
   [{ fitness: UNFIT, status: { role: "follower" } }, []],
   [{}, []],
-])("only an unfit leader makes a successor campaign that has all commits: %j", async (given, all) => {
-  const { drain, sent } = start(given);
+])(
+  "only an unfit leader makes a successor campaign that has all commits: %j",
+  async (given, all) => {
+    const { drain, sent } = start(given);
 
-  await drain(0);
+    await drain(0);
 
-  expect(sent).toEqual(all);
-});
+    expect(sent).toEqual(all);
+  },
+);
 
 test("a successor that has left the group meanwhile is told nothing", async () => {
   const { drain, status, sent } = start({ fitness: UNFIT });
@@ -120,19 +129,22 @@ test("reports and transfers are repeated every 300 ms until the deadline", async
   expect(transfers).toEqual(["2 at 0", "2 at 300"]);
 });
 
-test.each(["its state machine knows", "the node closes"])("a leader that has stepped down is awaited until %s", async (event) => {
-  const { world, handover, replica } = start({ matches: [], status: { role: "follower" } });
-  const onDrained = vi.fn();
-  void handover.drain(9_000).then(onDrained);
+test.each(["its state machine knows", "the node closes"])(
+  "a leader that has stepped down is awaited until %s",
+  async (event) => {
+    const { world, handover, replica } = start({ matches: [], status: { role: "follower" } });
+    const onDrained = vi.fn();
+    void handover.drain(9_000).then(onDrained);
 
-  await world.runFor(50);
-  expect(onDrained).not.toHaveBeenCalled();
-  if (event === "the node closes") handover.close();
-  else replica.isLeader = false;
-  await world.runFor(10);
+    await world.runFor(50);
+    expect(onDrained).not.toHaveBeenCalled();
+    if (event === "the node closes") handover.close();
+    else replica.isLeader = false;
+    await world.runFor(10);
 
-  expect(onDrained).toHaveBeenCalled();
-});
+    expect(onDrained).toHaveBeenCalled();
+  },
+);
 
 test("an unfit node tries for 2 s and pauses for 1 s, until it closes", async () => {
   const { world, handover, transfers } = start({ fitness: UNFIT });

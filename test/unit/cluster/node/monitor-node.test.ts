@@ -6,7 +6,11 @@ import { fake } from "../fakes.ts";
 function start(isStopping = false, storageState = "ready") {
   const fitness = { start: vi.fn(), notePeerChange: vi.fn() };
   const transport = { onPeerChange: vi.fn(), call: vi.fn() };
-  monitorNode(fake({ fitness, transport, multiRaft: { storageState } }), fake({}), () => isStopping);
+  monitorNode(
+    fake({ fitness, transport, multiRaft: { storageState } }),
+    fake({}),
+    () => isStopping,
+  );
   return { fitness, transport, node: fitness.start.mock.lastCall?.[0] as MonitoredNode };
 }
 

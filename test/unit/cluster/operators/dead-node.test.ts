@@ -4,7 +4,10 @@ import { fake } from "../fakes.ts";
 
 const OTHERS = [{ nodeId: 1 }];
 const BOTH = [...OTHERS, { nodeId: 2 }];
-const remove = (change: object) => () => requireReplaceable(2, [fake({ partitionId: 7, members: BOTH, replicas: BOTH, hasQuorum: true, ...change })]);
+const remove = (change: object) => () =>
+  requireReplaceable(2, [
+    fake({ partitionId: 7, members: BOTH, replicas: BOTH, hasQuorum: true, ...change }),
+  ]);
 
 test.each([
   [{ hasQuorum: false }, "partitions 7 have no majority without it"],
@@ -13,6 +16,10 @@ test.each([
   expect(remove(change)).toThrow(reason);
 });
 
-test.each([{}, { hasQuorum: false, members: OTHERS }, { isPlacementFrozen: true, replicas: OTHERS }])("a dead node may go beside a partition with %j", (change) => {
+test.each([
+  {},
+  { hasQuorum: false, members: OTHERS },
+  { isPlacementFrozen: true, replicas: OTHERS },
+])("a dead node may go beside a partition with %j", (change) => {
   expect(remove(change)).not.toThrow();
 });

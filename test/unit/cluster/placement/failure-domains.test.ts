@@ -18,8 +18,8 @@ import {
   explainImpossibleReplication,
   type Replication,
 } from "../../../../cluster/placement/replication.ts";
-import { PlacementModel, placementNodes } from "./placement-model.ts";
 import { fake } from "../fakes.ts";
+import { PlacementModel, placementNodes } from "./placement-model.ts";
 
 const parse = (text: string) => parseReplicationSetting(text) as Replication;
 
@@ -152,9 +152,16 @@ test.each([
   [1, "1 2 3 14", [{ detail: "3 partitions on 2 machines" }]],
   [1, "1 2 34", []],
   [2, "1 2 3", []],
-])("with a replication of %i, partitions on the nodes %s are reported as %j", (nodeCopies, hosts, found) => {
-  const nodes = [..."aabc"].map((machine, at) => ({ nodeId: at + 1, machine }));
-  const partitions = hosts.split(" ").map((ids) => ({ replicas: [...ids].map((id) => ({ nodeId: Number(id) })) }));
+])(
+  "with a replication of %i, partitions on the nodes %s are reported as %j",
+  (nodeCopies, hosts, found) => {
+    const nodes = [..."aabc"].map((machine, at) => ({ nodeId: at + 1, machine }));
+    const partitions = hosts
+      .split(" ")
+      .map((ids) => ({ replicas: [...ids].map((id) => ({ nodeId: Number(id) })) }));
 
-  expect(findSpreadSingleCopies(fake({ replication: { nodeCopies }, partitions }), fake(nodes))).toEqual(found);
-});
+    expect(
+      findSpreadSingleCopies(fake({ replication: { nodeCopies }, partitions }), fake(nodes)),
+    ).toEqual(found);
+  },
+);

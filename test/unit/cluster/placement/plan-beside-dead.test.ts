@@ -3,9 +3,9 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
-import { PlacementModel, placementNodes } from "./placement-model.ts";
 import { planPlacement } from "../../../../cluster/placement/plan-placement.ts";
 import { fake } from "../fakes.ts";
+import { PlacementModel, placementNodes } from "./placement-model.ts";
 
 const copies = (nodeCopies: number) => ({ nodeCopies, zoneCopies: 1 });
 const clusters = fc.record({
@@ -78,15 +78,45 @@ const STATES: Record<string, object> = {
  */
 function replan(states: string, placement: string, nodeCopies: number, observed = {}): string {
   const words = states.split(" ");
-  const nodes = placementNodes(words.length).map((node, at) => ({ ...node, ...STATES[words[at] ?? ""] }));
+  const nodes = placementNodes(words.length).map((node, at) => ({
+    ...node,
+    ...STATES[words[at] ?? ""],
+  }));
   const members: number[] = [];
-  const [replicas, leaving] = placement.split("/").map((ids) => [...ids].map((id) => ({ nodeId: Number(id), replicaId: members.push(members.length + 1) })));
-  const table = planInitialTable({ partitionCount: 1, nodes: placementNodes(3), replication: copies(nodeCopies) });
+  const [replicas, leaving] = placement
+    .split("/")
+    .map((ids) =>
+      [...ids].map((id) => ({ nodeId: Number(id), replicaId: members.push(members.length + 1) })),
+    );
+  const table = planInitialTable({
+    partitionCount: 1,
+    nodes: placementNodes(3),
+    replication: copies(nodeCopies),
+  });
   const partitions = [{ ...table.partitions[0], replicas, leaving, nextReplicaId: 20 }];
-  const group = { leaderNode: 1, voters: members, members, isJoint: false, isKnown: true, ...observed };
-  const planned = planPlacement({ table: fake({ ...table, partitions }), nodes, groups: new Map([[0, group]]), changesPerNodeMax: 9 })?.partitions[0];
+  const group = {
+    leaderNode: 1,
+    voters: members,
+    members,
+    isJoint: false,
+    isKnown: true,
+    ...observed,
+  };
+  const planned = planPlacement({
+    table: fake({ ...table, partitions }),
+    nodes,
+    groups: new Map([[0, group]]),
+    changesPerNodeMax: 9,
+  })?.partitions[0];
   if (planned === undefined) return "unchanged";
-  return [planned.replicas, planned.leaving].map((all) => all.map(({ nodeId, replicaId }) => `${nodeId}${replicaId < 20 ? "" : "+"}`).sort().join("")).join("/");
+  return [planned.replicas, planned.leaving]
+    .map((all) =>
+      all
+        .map(({ nodeId, replicaId }) => `${nodeId}${replicaId < 20 ? "" : "+"}`)
+        .sort()
+        .join(""),
+    )
+    .join("/");
 }
 
 test.each([
@@ -107,6 +137,9 @@ test.each([
   ["up up draining,gone down", "123/", 2, {}, "unchanged"],
   ["up down draining", "123/", 2, {}, "unchanged"],
   ["up up up", "123/", 1, { leaderNode: 2 }, "2/13"],
-])("the nodes '%s' turn %s of %i copies and %j into %s", (states, before, count, group, planned) => {
-  expect(replan(states, before, count, group)).toBe(planned);
-});
+])(
+  "the nodes '%s' turn %s of %i copies and %j into %s",
+  (states, before, count, group, planned) => {
+    expect(replan(states, before, count, group)).toBe(planned);
+  },
+);

@@ -194,7 +194,7 @@ describe("a read of rows", () => {
     expect(await readRows(node.engine, keys, {})).toBe(true);
   });
 
-  test("takes neither an abort nor another error for damage, and releases its snapshot", async () => {
+  test("takes no abort or other error for damage, and releases its snapshot", async () => {
     const signal = AbortSignal.abort(new Error("closing"));
     Object.assign(node.engine, { unreadable: [1], failure: new Error("Too many open files") });
 

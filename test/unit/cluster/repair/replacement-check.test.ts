@@ -17,7 +17,7 @@ async function start(confState = TRIO) {
   return { ...node, closing, look };
 }
 
-test("the store is read once, and a group is covered while the node that has read it lives", async () => {
+test("the store is read once, and a group is covered while its source lives", async () => {
   const { look, peers, engine } = await start();
 
   expect(await look()).toEqual([undefined, [2]]);

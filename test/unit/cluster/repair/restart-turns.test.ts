@@ -32,7 +32,7 @@ test.each([
   expect(turns.canBeSpared(multiRaft)).toBe(can);
 });
 
-test("a node with a stopped replica waits a minute each time that another one is down", async () => {
+test("a node with a stopped replica waits a minute whenever another one is down", async () => {
   const { world, peers, replica, turns, multiRaft } = start();
   replica.isStopped = true;
   const answers = [];

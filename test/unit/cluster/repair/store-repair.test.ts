@@ -370,7 +370,7 @@ describe("after a replacement", () => {
     return replacements;
   }
 
-  test("a replica is lost until it has state or is gone, and damaged stores stay so long", async () => {
+  test("damaged stores stay until each lost replica has state or is gone", async () => {
     node.store.createGroup(3, TRIO, 1);
     const lost = [...lostOf(0, 1, 3, 4), { group: 2, replicaId: 9 }];
     Object.assign(node.replicas[1].state, { applied: 1, isRestoring: true });
@@ -405,7 +405,7 @@ describe("after a replacement", () => {
     expect([await countLeftTimers(node.world), node.folders.size]).toEqual([0, 2]);
   });
 
-  test("health names the last damaged store for a day, and the node keeps it for a week", async () => {
+  test("the last damaged store is reported for a day, and kept for a week", async () => {
     const replacements = await replacedAgo(DAY_MS, DAY_MS - 1, 0);
     await start({ replacements });
     const stateAfter = async (hours: number) => {

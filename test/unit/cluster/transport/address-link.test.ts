@@ -9,11 +9,13 @@ function start() {
   const links = new ConnectionsByAddress(link.environment);
   /** No call gets an answer. This resolves with the virtual time and the text of its error. */
   const call = (options: NodeCallOptions = {}, address = ADDRESS) =>
-    links.call({ address, service: "s" }, new Uint8Array(0), options).catch((error: Error) => `${link.world.nowMs}: ${error.message}`);
+    links
+      .call({ address, service: "s" }, new Uint8Array(0), options)
+      .catch((error: Error) => `${link.world.nowMs}: ${error.message}`);
   return { ...link, call, close: () => links.close(() => new Error("closed")) };
 }
 
-test("a timeout applies to each step of the dial, and with four round trips to the call", async () => {
+test("a timeout applies to each step of the dial, and then to the call", async () => {
   const { world, call, dialAfter } = start();
   const failed = call({ timeoutMs: 500 });
 
@@ -39,10 +41,15 @@ test("a call that is aborted during the dial does not count as timed out", async
   const { world, call } = start();
   const signal = AbortSignal.abort(new Error("aborted"));
 
-  expect(await world.settle(call({ timeoutMs: 100, signal }))).toMatch(/^0: .*given up by its caller/);
+  expect(await world.settle(call({ timeoutMs: 100, signal }))).toMatch(
+    /^0: .*given up by its caller/,
+  );
 });
 
-test.each([[63, 2_000], [64, 1_000]])("after %i other addresses, the second dial of one gets %i ms", async (count, ms) => {
+test.each([
+  [63, 2_000],
+  [64, 1_000],
+])("after %i other addresses, the second dial of one gets %i ms", async (count, ms) => {
   const { world, call, close } = start();
   expect(await world.settle(call())).toContain("no TCP connection within 1000 ms");
 
@@ -52,15 +59,18 @@ test.each([[63, 2_000], [64, 1_000]])("after %i other addresses, the second dial
   expect(await world.settle(call())).toContain(`no TCP connection within ${ms} ms`);
 });
 
-test.each(["loading", "dialing", "open"])("closing a link that is %s fails its call, and leaves no timer", async (state) => {
-  const { world, call, close, dials, dialAfter } = start();
-  const failed = call();
-  if (state !== "loading") await dialAfter(0);
-  if (state === "open") dials[0]?.greet();
-  if (state === "open") await world.runFor(0);
+test.each(["loading", "dialing", "open"])(
+  "closing a link that is %s fails its call, and leaves no timer",
+  async (state) => {
+    const { world, call, close, dials, dialAfter } = start();
+    const failed = call();
+    if (state !== "loading") await dialAfter(0);
+    if (state === "open") dials[0]?.greet();
+    if (state === "open") await world.runFor(0);
 
-  close();
+    close();
 
-  expect(await world.settle(failed)).toBe("0: closed");
-  expect([await countLeftTimers(world), dials.length]).toEqual([0, state === "loading" ? 0 : 1]);
-});
+    expect(await world.settle(failed)).toBe("0: closed");
+    expect([await countLeftTimers(world), dials.length]).toEqual([0, state === "loading" ? 0 : 1]);
+  },
+);

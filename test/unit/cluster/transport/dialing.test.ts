@@ -118,20 +118,28 @@ describe("the addresses of a host", () => {
   });
 });
 
-test.each([["succeed", 999, 600], ["succeed", 1_000, 1_200], ["cancel", 999, 1_200], ["cancel", 1_000, 2_400]] as const)("a dial with 2 s that must %s after %i ms leaves %i ms for an address", async (end, ms, addressMs) => {
-  const { world, environment } = fakeLink();
-  const deadline = new DialDeadline(environment, 2);
-  deadline.start(() => undefined);
-  await world.runFor(ms);
+test.each([
+  ["succeed", 999, 600],
+  ["succeed", 1_000, 1_200],
+  ["cancel", 999, 1_200],
+  ["cancel", 1_000, 2_400],
+] as const)(
+  "a dial with 2 s that must %s after %i ms leaves %i ms for an address",
+  async (end, ms, addressMs) => {
+    const { world, environment } = fakeLink();
+    const deadline = new DialDeadline(environment, 2);
+    deadline.start(() => undefined);
+    await world.runFor(ms);
 
-  if (end === "succeed") deadline.step("greeting");
-  deadline[end]();
-  deadline.step("tls");
-  expect(await countLeftTimers(world)).toBe(0);
-  deadline.cancel();
+    if (end === "succeed") deadline.step("greeting");
+    deadline[end]();
+    deadline.step("tls");
+    expect(await countLeftTimers(world)).toBe(0);
+    deadline.cancel();
 
-  expect([deadline.addressMs, deadline.greetingMs]).toEqual([addressMs, 0]);
-});
+    expect([deadline.addressMs, deadline.greetingMs]).toEqual([addressMs, 0]);
+  },
+);
 
 test("the first step of a dial is the look-up", async () => {
   const { world, environment } = fakeLink();
@@ -142,7 +150,10 @@ test("the first step of a dial is the look-up", async () => {
 });
 
 test("the 1,024 names that were resolved last are remembered", async () => {
-  const { environment: { hosts }, lookUp } = fakeLink();
+  const {
+    environment: { hosts },
+    lookUp,
+  } = fakeLink();
   for (const name of [...Array(1_024).keys(), 0, 1_024]) await hosts.resolve(`n${name}`);
   lookUp.mockRejectedValue(new Error("EAI_AGAIN"));
 

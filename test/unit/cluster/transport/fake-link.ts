@@ -5,13 +5,22 @@ import { vi } from "vitest";
 import { type GrpcModule, HELLO_KEY } from "../../../../cluster/transport/grpc.ts";
 import { createHello, encodeHello } from "../../../../cluster/transport/hello.ts";
 import { HostAddresses } from "../../../../cluster/transport/host-addresses.ts";
-import { DEFAULT_TRANSPORT_SETTINGS, type SharedLinkDependencies } from "../../../../cluster/transport/link-environment.ts";
+import {
+  DEFAULT_TRANSPORT_SETTINGS,
+  type SharedLinkDependencies,
+} from "../../../../cluster/transport/link-environment.ts";
 import { fake, surroundings } from "../fakes.ts";
 
 export const ADDRESS = "n2.invalid:5122";
 
 export function identityOf(nodeId: number) {
-  return { clusterName: "test", clusterFingerprint: 7n, nodeId, generation: 1, advertisedAddress: "" };
+  return {
+    clusterName: "test",
+    clusterFingerprint: 7n,
+    nodeId,
+    generation: 1,
+    advertisedAddress: "",
+  };
 }
 
 interface Credentials {
@@ -50,7 +59,12 @@ export function fakeLink(more: object = {}) {
   class Client extends Dial {
     readonly number = dials.push(this);
   }
-  const grpc = fake<GrpcModule>({ Client, Metadata: Map, ChannelCredentials: Object, CallCredentials: { createEmpty() {} } });
+  const grpc = fake<GrpcModule>({
+    Client,
+    Metadata: Map,
+    ChannelCredentials: Object,
+    CallCredentials: { createEmpty() {} },
+  });
   const lookUp = vi.fn(async () => [{ address: "127.0.0.1", family: 4 }]);
   const environment = fake<SharedLinkDependencies>({
     ...options,

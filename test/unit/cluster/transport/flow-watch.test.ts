@@ -12,7 +12,12 @@ function start(): FlowWatch {
   return watch;
 }
 
-test.each([[500, 500, false], [501, 500, true], [500, 501, true], [0, 0, false]])("counts that go from 500 to %i and %i show a flow: %s", (read, returned, flows) => {
+test.each([
+  [500, 500, false],
+  [501, 500, true],
+  [500, 501, true],
+  [0, 0, false],
+])("counts that go from 500 to %i and %i show a flow: %s", (read, returned, flows) => {
   expect(start().advance(read, returned)).toBe(flows);
 });
 
@@ -32,7 +37,12 @@ test.each([
   expect(watch.hasGap(ORIGIN_MS + ms, ORIGIN_MS + ms - silentMs)).toBe(is);
 });
 
-test.each([[0, 4_800], [1, 9_600], [3, 38_400], [4, 38_400]])("after %i resets, a link is clogged beyond %i ms without an echo", (resets, ms) => {
+test.each([
+  [0, 4_800],
+  [1, 9_600],
+  [3, 38_400],
+  [4, 38_400],
+])("after %i resets, a link is clogged beyond %i ms without an echo", (resets, ms) => {
   const watch = start();
 
   for (let i = 0; i < resets; i++) watch.noteReset(ORIGIN_MS);

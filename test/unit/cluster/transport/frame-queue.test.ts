@@ -237,15 +237,26 @@ describe("frames", () => {
   });
 });
 
-test.each([[true, 262_144, "ba"], [true, 262_143, "ab"], [false, 262_144, "ab"]])("if frames may overtake (%s), parts of %i bytes and a small frame leave as %s", (isUnordered, bytes, order) => {
-  const queue = new FrameQueue({ bytesMax: Infinity, defer: (run) => deferred.push(run), isUnordered });
-  queue.attach(sink);
+test.each([
+  [true, 262_144, "ba"],
+  [true, 262_143, "ab"],
+  [false, 262_144, "ab"],
+])(
+  "if frames may overtake (%s), parts of %i bytes and a small frame leave as %s",
+  (isUnordered, bytes, order) => {
+    const queue = new FrameQueue({
+      bytesMax: Infinity,
+      defer: (run) => deferred.push(run),
+      isUnordered,
+    });
+    queue.attach(sink);
 
-  queue.addParts([Buffer.alloc(bytes - 1, "a"), Buffer.from("a")]);
-  expect([queue.queuedBytes, deferred.length]).toEqual([bytes, 1]);
-  add(queue, "b");
-  endTurn();
-  sink.answer();
+    queue.addParts([Buffer.alloc(bytes - 1, "a"), Buffer.from("a")]);
+    expect([queue.queuedBytes, deferred.length]).toEqual([bytes, 1]);
+    add(queue, "b");
+    endTurn();
+    sink.answer();
 
-  expect([sink.messages.join("").replace(/a+/, "a"), queue.queuedBytes]).toEqual([order, 0]);
-});
+    expect([sink.messages.join("").replace(/a+/, "a"), queue.queuedBytes]).toEqual([order, 0]);
+  },
+);

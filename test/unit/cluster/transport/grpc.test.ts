@@ -7,11 +7,25 @@ import { ADDRESS, fakeLink, identityOf } from "./fake-link.ts";
 function start(address = ADDRESS, protect?: (socket: object) => object) {
   const link = fakeLink();
   const events = { onStep: vi.fn(), onOpen: vi.fn(), onMessage: vi.fn(), onEnd: vi.fn() };
-  const stream = dialNodeStream(link.grpc, { address, purpose: "calls", hello: createHello(identityOf(1), 0), security: fake({ protect: () => protect }), hosts: link.environment.hosts }, events);
+  const stream = dialNodeStream(
+    link.grpc,
+    {
+      address,
+      purpose: "calls",
+      hello: createHello(identityOf(1), 0),
+      security: fake({ protect: () => protect }),
+      hosts: link.environment.hosts,
+    },
+    events,
+  );
   return { ...link, ...events, stream };
 }
 
-test.each([["http://n2:5122/", "n2", 5122], ["[::1]:80", "::1", 80], ["https://n2", "n2", 443]])("%s has the host %s and the port %i", (address, host, port) => {
+test.each([
+  ["http://n2:5122/", "n2", 5122],
+  ["[::1]:80", "::1", 80],
+  ["https://n2", "n2", 443],
+])("%s has the host %s and the port %i", (address, host, port) => {
   expect(splitAddress(address)).toEqual({ host, port });
 });
 
@@ -23,7 +37,10 @@ test.each([
   expect((await start(address).dialAfter(0)).target).toBe(target);
 });
 
-test.each([["connect greeting", undefined], ["connect tls greeting", (socket: object) => socket]])("a dial announces the steps %s, and frees all that it has once", async (steps, protect) => {
+test.each([
+  ["connect greeting", undefined],
+  ["connect tls greeting", (socket: object) => socket],
+])("a dial announces the steps %s, and frees all that it has once", async (steps, protect) => {
   const { stream, dialAfter, onStep } = start(ADDRESS, protect);
   const dial = await dialAfter(0);
 
@@ -31,7 +48,10 @@ test.each([["connect greeting", undefined], ["connect tls greeting", (socket: ob
   stream.destroy();
   stream.destroy();
 
-  expect([onStep.mock.calls.join(" "), dial.ended]).toEqual([steps, ["socket", "stream", "client"]]);
+  expect([onStep.mock.calls.join(" "), dial.ended]).toEqual([
+    steps,
+    ["socket", "stream", "client"],
+  ]);
 });
 
 test("a stream that is destroyed during its look-up never connects", async () => {
@@ -55,7 +75,10 @@ test("a write is confirmed unless it has failed, or the stream has ended", async
   expect(confirmed).toEqual(["good"]);
 });
 
-test.each([["reset", undefined], ["Protocol error", true]])("the status '%s' ends a stream, and suggests TLS: %s", async (details, isMute) => {
+test.each([
+  ["reset", undefined],
+  ["Protocol error", true],
+])("the status '%s' ends a stream, and suggests TLS: %s", async (details, isMute) => {
   const { dialAfter, onEnd } = start();
   const dial = await dialAfter(0);
 

@@ -7,7 +7,10 @@ import type { IncomingStreamEvents } from "../../../../cluster/transport/grpc.ts
 import { createHello } from "../../../../cluster/transport/hello.ts";
 import type { InboundPeerStream } from "../../../../cluster/transport/inbound-peer-stream.ts";
 import { InboundStreams } from "../../../../cluster/transport/inbound-streams.ts";
-import { decodeSnapshotFrame, encodeSnapshotFrame } from "../../../../cluster/transport/snapshot-codec.ts";
+import {
+  decodeSnapshotFrame,
+  encodeSnapshotFrame,
+} from "../../../../cluster/transport/snapshot-codec.ts";
 import { countLeftTimers, fake } from "../fakes.ts";
 import { fakeLink, identityOf } from "./fake-link.ts";
 
@@ -16,7 +19,8 @@ async function start(busyMs = 0) {
   const { world, environment } = fakeLink();
   const seen: string[] = [];
   const note = (what: string) => seen.push(`${what} at ${world.nowMs}`);
-  const write = (bytes: Uint8Array) => decodeSnapshotFrame(bytes).kind === "failed" && note("failed");
+  const write = (bytes: Uint8Array) =>
+    decodeSnapshotFrame(bytes).kind === "failed" && note("failed");
   const served = { bytesRead: 0, write, destroy: () => note("destroyed") };
   const accept = vi.fn((_: unknown, _events: IncomingStreamEvents) => served);
   const peer = { addInbound: vi.fn(), removeInbound: () => note("removed") };
@@ -24,10 +28,14 @@ async function start(busyMs = 0) {
     await sleep(world, busyMs);
     for await (const _ of chunks);
   };
-  const streams = new InboundStreams(fake({ environment, admit: () => peer, snapshotHandler: () => handler }));
+  const streams = new InboundStreams(
+    fake({ environment, admit: () => peer, snapshotHandler: () => handler }),
+  );
   streams.take("snapshot", fake({ hello: createHello(identityOf(2), 1), accept }));
   const events = accept.mock.lastCall?.[1] as IncomingStreamEvents;
-  events.onMessage(encodeSnapshotFrame({ kind: "header", group: 1, message: createMessage("snapshot", 1) }));
+  events.onMessage(
+    encodeSnapshotFrame({ kind: "header", group: 1, message: createMessage("snapshot", 1) }),
+  );
   await world.runFor(0);
   const inbound: Required<InboundPeerStream> = peer.addInbound.mock.lastCall?.[0];
   return { world, seen, served, events, inbound };
@@ -47,7 +55,11 @@ test.each([
   await world.runFor(200_000);
 
   const closedMs = row.ms + 30_000;
-  expect(seen).toEqual([`failed at ${row.ms}`, `destroyed at ${closedMs}`, `removed at ${closedMs}`]);
+  expect(seen).toEqual([
+    `failed at ${row.ms}`,
+    `destroyed at ${closedMs}`,
+    `removed at ${closedMs}`,
+  ]);
 });
 
 test.each([0, 30_000])("a stream that its sender ends after %i ms leaves no timer", async (ms) => {

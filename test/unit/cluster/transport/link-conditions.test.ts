@@ -91,7 +91,11 @@ test.each([
   expect(weaknesses.map(({ message }) => message)).toEqual(expected);
 });
 
-test.each([["restarted", 0], ["removed", 0], ["silent", 1]] as const)("an unstable link to a peer that is %s leaves %i conditions", (cause, count) => {
+test.each([
+  ["restarted", 0],
+  ["removed", 0],
+  ["silent", 1],
+] as const)("an unstable link to a peer that is %s leaves %i conditions", (cause, count) => {
   const { note, said } = watch();
   for (let i = 0; i < 5; i++) note("reconnected");
 

@@ -25,10 +25,20 @@ function start() {
   return { world, output, written, read };
 }
 
-test.each([[1, 16_383, false], [1, 16_384, true], [128, 16_384, true], [129, 16_384, false]])("of %i entries, one of %i bytes leaves without a copy: %s", async (length, bytes, isShared) => {
+test.each([
+  [1, 16_383, false],
+  [1, 16_384, true],
+  [128, 16_384, true],
+  [129, 16_384, false],
+])("of %i entries, one of %i bytes leaves without a copy: %s", async (length, bytes, isShared) => {
   const { world, output, written, read } = start();
   const data = Buffer.alloc(bytes, "large");
-  const entries = Array.from({ length }, (_, at) => ({ term: 1, index: at + 1, type: "normal" as const, data: at === 0 ? data : Buffer.from("x") }));
+  const entries = Array.from({ length }, (_, at) => ({
+    term: 1,
+    index: at + 1,
+    type: "normal" as const,
+    data: at === 0 ? data : Buffer.from("x"),
+  }));
   const heartbeat = createMessage("heartbeat", 2);
 
   for (const message of [heartbeat, { ...createMessage("append", 2), entries }, heartbeat]) {
@@ -43,7 +53,12 @@ test.each([[1, 16_383, false], [1, 16_384, true], [128, 16_384, true], [129, 16_
 });
 
 // A large request has 15 bytes besides its payload.
-test.each([[5, [true]], [PIECE_BYTES - 15, [true]], [PIECE_BYTES - 14, [false, true]], [2 * PIECE_BYTES, [false, false, true]]])("a request of %i bytes leaves in pieces of 256 KiB, beside Raft", async (bytes, areLast) => {
+test.each([
+  [5, [true]],
+  [PIECE_BYTES - 15, [true]],
+  [PIECE_BYTES - 14, [false, true]],
+  [2 * PIECE_BYTES, [false, false, true]],
+])("a request of %i bytes leaves in pieces of 256 KiB, beside Raft", async (bytes, areLast) => {
   const { world, output, written, read } = start();
   const [payload, request] = [Buffer.alloc(bytes, "abc"), vi.fn()];
 

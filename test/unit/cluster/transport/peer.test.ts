@@ -9,12 +9,24 @@ import type { PeerChange } from "#transport";
 import type { IncomingStream } from "../../../../cluster/transport/grpc.ts";
 import { createHello } from "../../../../cluster/transport/hello.ts";
 import { Peer } from "../../../../cluster/transport/peer.ts";
-import { type Ping, REQUESTED_PING_RATES, writePing } from "../../../../cluster/transport/raft-codec.ts";
+import {
+  type Ping,
+  REQUESTED_PING_RATES,
+  writePing,
+} from "../../../../cluster/transport/raft-codec.ts";
 import { acceptRaftStream } from "../../../../cluster/transport/raft-stream.ts";
 import { countLeftTimers, fake } from "../fakes.ts";
 import { ADDRESS, fakeLink, identityOf } from "./fake-link.ts";
 
-const PING = { sentAtUs: 1, heldUs: 0, busyPermille: 0, need: 0, silentNode: 0, lostNode: 0, downNodes: [] };
+const PING = {
+  sentAtUs: 1,
+  heldUs: 0,
+  busyPermille: 0,
+  need: 0,
+  silentNode: 0,
+  lostNode: 0,
+  downNodes: [],
+};
 
 beforeEach(() => {
   vi.spyOn(Socket.prototype, "connect").mockImplementation(function (this: Socket) {
@@ -25,7 +37,14 @@ beforeEach(() => {
 afterEach(() => void vi.restoreAllMocks());
 
 function create(greetingMs = 0) {
-  const vitals = { needsPings: false, vitalsFor() {}, notePing: vi.fn(), noteGap: vi.fn(), noteRest: vi.fn(), canSpare: vi.fn(() => true) };
+  const vitals = {
+    needsPings: false,
+    vitalsFor() {},
+    notePing: vi.fn(),
+    noteGap: vi.fn(),
+    noteRest: vi.fn(),
+    canSpare: vi.fn(() => true),
+  };
   const changes: string[] = [];
   const link = fakeLink({ vitals, peerChanged: ({ cause }: PeerChange) => changes.push(cause) });
   const { world, environment } = link;
@@ -35,10 +54,15 @@ function create(greetingMs = 0) {
   const take = (_: string, stream: IncomingStream) => world.after(greetingMs, () => greet(stream));
   const protect = () => () => {
     const [near, far] = duplexPair();
-    far.once("data", (first) => acceptRaftStream(far.pause(), first, fake({ take }), environment.clock));
+    far.once("data", (first) =>
+      acceptRaftStream(far.pause(), first, fake({ take }), environment.clock),
+    );
     return near;
   };
-  const peer = new Peer({ ...environment, security: fake({ protect }) }, 2, { address: ADDRESS, generation: 1 });
+  const peer = new Peer({ ...environment, security: fake({ protect }) }, 2, {
+    address: ADDRESS,
+    generation: 1,
+  });
   let bytesRead = 70;
   const inbound = { close() {}, bytesRead: () => bytesRead, receiveRequests() {} };
   const trickle = () => bytesRead++;
@@ -108,7 +132,9 @@ describe("a dial", () => {
 
   test("warns if another node answers", async () => {
     const { world, logged, peer, greet } = create();
-    greet.mockImplementation((stream) => void stream.accept(createHello(identityOf(3), 1), fake({})));
+    greet.mockImplementation(
+      (stream) => void stream.accept(createHello(identityOf(3), 1), fake({})),
+    );
 
     peer.start();
     await world.runFor(10);
@@ -151,12 +177,15 @@ test("a peer is heard for 1.2 s after a message on its own stream", async () => 
 });
 
 describe("a silent peer", () => {
-  test.each([0, 200])("has gaps after 0.6 s and is down after 1.2 s, plus a first round trip of %i", async (ms) => {
-    const { vitals, changes, tickFor } = await connected(ms);
+  test.each([0, 200])(
+    "has gaps after 0.6 s and is down after 1.2 s, plus a first round trip of %i",
+    async (ms) => {
+      const { vitals, changes, tickFor } = await connected(ms);
 
-    expect(await tickFor(9_000)).toBe(1_300 + ms);
-    expect([vitals.noteGap.mock.calls.length, changes]).toEqual([7, ["connected", "silent"]]);
-  });
+      expect(await tickFor(9_000)).toBe(1_300 + ms);
+      expect([vitals.noteGap.mock.calls.length, changes]).toEqual([7, ["connected", "silent"]]);
+    },
+  );
 
   test("has no gaps before it was up", async () => {
     const { vitals, tickFor } = create();
@@ -164,7 +193,10 @@ describe("a silent peer", () => {
     expect([await tickFor(9_000), vitals.noteGap.mock.calls]).toEqual([1_300, []]);
   });
 
-  test.each([[2_799, 2_600], [2_800, 1_400]])("that is 100 ms away and returns after %i ms is next down after %i", async (awayMs, ms) => {
+  test.each([
+    [2_799, 2_600],
+    [2_800, 1_400],
+  ])("that is 100 ms away and returns after %i ms is next down after %i", async (awayMs, ms) => {
     const { world, connect, tickFor } = await connected(100);
     await tickFor(9_000);
 
@@ -177,7 +209,10 @@ describe("a silent peer", () => {
   test("keeps its snapshots, until it is removed", async () => {
     const { peer, changes, tickFor } = await connected();
     peer.addInbound({ close: () => changes.push("close calls") });
-    peer.addInbound({ close: () => changes.push("close snapshot"), suspect: () => changes.push("suspect") });
+    peer.addInbound({
+      close: () => changes.push("close snapshot"),
+      suspect: () => changes.push("suspect"),
+    });
 
     await tickFor(9_000);
     peer.close(() => new Error("closed"));

@@ -182,11 +182,22 @@ function windowAt(roundTripMs: number) {
   return { time, probe };
 }
 
-test.each([[40, 16, 5], [156, 32, 8], [2, 0, 4], [40, 1, 16], [40, 128, 1]])("a round trip of %i ms and %i ms for a MiB give a window of %i MiB", (tripMs, ms, mib) => {
+test.each([
+  [40, 16, 5],
+  [156, 32, 8],
+  [2, 0, 4],
+  [40, 1, 16],
+  [40, 128, 1],
+])("a round trip of %i ms and %i ms for a MiB give a window of %i MiB", (tripMs, ms, mib) => {
   expect(windowAt(tripMs).probe(ms)).toBe(mib);
 });
 
-test.each([[0, 140, 5], [0, 141, 1], [5_000, 140, 5], [5_001, 140, 1]])("%i ms after a window of 5 MiB was confirmed, a delay of %i ms leaves %i", (restMs, ms, mib) => {
+test.each([
+  [0, 140, 5],
+  [0, 141, 1],
+  [5_000, 140, 5],
+  [5_001, 140, 1],
+])("%i ms after a window of 5 MiB was confirmed, a delay of %i ms leaves %i", (restMs, ms, mib) => {
   const { time, probe } = windowAt(40);
   probe(16);
   probe(16);

@@ -48,7 +48,11 @@ test("a sender with a window gets credit for 16 MiB, once", async () => {
 
   hear(FRAME.SETTINGS, 0, "f5e800000001".repeat(2));
 
-  const frames = ["000006040000000000000401000000", "00000408000000000000f00000", "000000040100000000"];
+  const frames = [
+    "000006040000000000000401000000",
+    "00000408000000000000f00000",
+    "000000040100000000",
+  ];
   expect((await takeOutput()).toString("hex")).toBe(frames.join(""));
 });
 
