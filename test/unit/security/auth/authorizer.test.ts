@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Operation } from "#base/operation";
 import { Secret } from "#base/secret";
 import { Authorizer, type AuthorizerOptions } from "#security/auth/authorizer";
@@ -152,4 +152,26 @@ test("no rate applies to probes, handlers that dial in, and the socket", async (
 
 test.each(["100", "0/s", "1.5/s", "-1/s", "1/d", "10000000/s", "1/s "])("%j is no rate", (text) => {
   expect(parseRate(text)).toBeUndefined();
+});
+
+test("the users of a backend share its rate, and namesakes at two issuers share none", () => {
+  const [rate, onRefused] = [ratePerSecond(1), vi.fn()];
+  let client = {};
+  const identify = () => ({ ...BOB, roles: ["admin"] as const, ...client });
+  const { authorizer, lines } = createAuthorizer({}, { authenticators: [{ identify }], onRefused });
+  const admit = (next: object) => {
+    client = next;
+    return authorizer.admit(operation, withSecret);
+  };
+  const signer = { name: "shop", proof: "token", rate };
+  for (const each of [{ issuer: "a", rate }, { issuer: "b", rate }, { signer }]) void admit(each);
+
+  expect(() => admit({ name: "eve", signer })).toThrow('"shop" is over its rate');
+  expect(onRefused.mock.calls).toMatchObject([
+    [{ code: "RATE_LIMITED", identity: { name: "eve" } }],
+  ]);
+  expect(lines.slice(2)).toEqual([
+    "Authorized a write request",
+    "Refused a request over the client's rate limit",
+  ]);
 });

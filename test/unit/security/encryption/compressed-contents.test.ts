@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { compress } from "#compression";
 import { ENCRYPTED_KINDS } from "#core/model/index";
 import { jsonBytes } from "#fixtures/real-work/records";
+import { removePadding } from "#security/encryption/compressed-contents";
 import { Encryptor } from "#security/encryption/encryptor";
 import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 
@@ -39,4 +40,20 @@ test.each([5, 1_000, -4, -1])("a changed byte at %i is damage", (offset) => {
   expect(() => other.decrypt(encrypted)).toThrow(
     expect.objectContaining({ code: "SEALED_DATA_DAMAGED" }),
   );
+});
+
+test.each([
+  [43, undefined],
+  [44, 44],
+  [50, 50],
+  [51, undefined],
+])("54 padded bytes that name the length %i have a value of the length %s", (length, expected) => {
+  const padded = Buffer.alloc(60).subarray(6);
+  padded.writeUint32BE(length, 50);
+
+  expect(removePadding(padded)?.length).toBe(expected);
+});
+
+test("an encryptor that knows no format compresses nothing", () => {
+  expect(compress(new Encryptor(keys, true).encrypt("a", TEXT))).toBeUndefined();
 });

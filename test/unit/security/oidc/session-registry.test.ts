@@ -114,3 +114,31 @@ test("large sessions end the oldest ones, and keep nobody out", async () => {
 
   expect(sessions.list().map(({ name }) => name)).toEqual(["b", "c"]);
 });
+
+test.each([
+  ["end-user", false, false],
+  ["end-user", true, true],
+  ["end-user", undefined, true],
+  ["caller", false, true],
+] as const)(
+  "the role %s signs in only once all nodes know it (%s)",
+  async (role, isKnown, signsIn) => {
+    const sessions = await SessionRegistry.open({
+      documents: new MemoryDocuments(),
+      clock: new FakeClock(),
+      logger: SILENT_LOGGER,
+      providers: new Map(),
+      allowsGrants: () => true,
+      allowsEndUsers: isKnown === undefined ? undefined : () => isKnown,
+    });
+
+    const started = sessions.start({ name: "ada", roles: [role] }, how);
+
+    expect(
+      await started.then(
+        () => true,
+        (error) => error.code,
+      ),
+    ).toBe(signsIn || "UPGRADE_UNFINISHED");
+  },
+);

@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { Operation } from "#base/operation";
 import type { RoleRules } from "#core/model/security/role-names";
 import { describeRights, rightsForNames, rightsForOperation } from "#security/permissions/grants";
+import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { mayUseOperation } from "#security/permissions/roles";
 import { isWithinRestrictions } from "#security/permissions/token-restrictions";
 
@@ -59,4 +60,12 @@ test("a role without limits does not lift those of another", () => {
   });
   const deploy: Operation = { ...KILL, subject: "deployments" };
   expect(mayUseOperation(rightsForOperation(rights, deploy).roles, deploy)).toBe(false);
+});
+
+test.each(["caller", "reader"] as const)("an end user who is a %s elsewhere stays one", (role) => {
+  const grants = [role, "end-user" as const].map((it) => ({ role: it, limits: { scopes: [it] } }));
+
+  expect(rightsForOperation({ roles: [], grants }, INGRESS_OPERATIONS.status)).toMatchObject({
+    roles: ["end-user"],
+  });
 });

@@ -5,6 +5,8 @@ import {
   allowedKeyPatterns,
   isWithinRestrictions,
   mayListObjects,
+  narrowRestrictions,
+  type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
 
 test.each([
@@ -76,4 +78,19 @@ test("a token for one service sees no rule that names a tenant below a limit", (
   const seen = names.filter((name) => seesRule({ services: ["Model"] }, name, () => true));
 
   expect(seen).toEqual(["*", "mail", "mail/*"]);
+});
+
+test.each<[TokenRestrictions | undefined, TokenRestrictions, object | undefined]>([
+  [undefined, { keys: ["a", ""] }, { keys: ["a", ""] }],
+  [{ services: ["S"], keys: ["a*"] }, { keys: ["ab*", ""] }, { services: ["S"], keys: ["ab*"] }],
+  [{ keys: ["a*"] }, { keys: ["ab", "b"] }, undefined],
+  [{ keys: ["ab"] }, { keys: ["a*"] }, undefined],
+  [{ scopes: ["a"] }, { scopes: [""] }, undefined],
+  [
+    { anyOf: [{ scopes: ["a"] }, { scopes: ["b"], keys: ["k"] }] },
+    { scopes: ["b"] },
+    { scopes: ["b"], keys: ["k"] },
+  ],
+])("a token with %j that asks for %j gives %j", (limits, wanted, expected) => {
+  expect(narrowRestrictions(limits, wanted)).toEqual(expected);
 });
