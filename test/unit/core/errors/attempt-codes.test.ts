@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { adviceUnlessHandlerError } from "#core/errors/attempt-codes";
 import { adviceForAttempt } from "#core/errors/index";
 
 test.each([
@@ -11,4 +12,9 @@ test.each([
   ["RT0018", "the service handler Row/fanOut was not found", "list of services"],
 ])("the advice for %s fits the message %j", (code, message, advice) => {
   expect(adviceForAttempt(code, message)).toContain(advice);
+});
+
+test("a handler's own error gets advice only for parallel awaits", () => {
+  expect(adviceUnlessHandlerError("RT0007", "status code: 500")).toBeUndefined();
+  expect(adviceUnlessHandlerError("RT0007", "awaitNext already pending")).toContain("Promise.all");
 });

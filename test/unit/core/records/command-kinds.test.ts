@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import type { AttemptEvent, NotificationResult } from "#core/model/index";
 import { encodeRecord } from "#core/records/command-codec";
-import { payloadBytesOf } from "#core/records/command-kinds";
+import { forEachInvocationToPrefetch, payloadBytesOf } from "#core/records/command-kinds";
 import type { Command, OutboxMessage } from "#core/state-machine/index";
 import {
   anyOf,
@@ -15,6 +15,7 @@ import {
   run,
   runResult,
 } from "#fixtures/partition-commands";
+import { stub } from "../../stub.ts";
 
 const TEXT = "x".repeat(50_000);
 const VALUE = new Uint8Array(TEXT.length);
@@ -69,4 +70,15 @@ test.each(commands)("%s counts what its record takes", (_what, each) => {
   // As long as earlier builds may read it, a value stands beside the body that it came in.
   const { length } = encodeRecord(record, 0, 0);
   expect(Math.abs(length - payloadBytesOf(each))).toBeLessThan(AROUND_BYTES);
+});
+
+test.each([
+  { kind: "renew-retries", retries: [{ invocationId: "a" }, { invocationId: "b" }] },
+  { kind: "rewind-times", retries: ["a"], leases: ["b"] },
+])("the rows of $kind are read ahead", (given) => {
+  const ids: string[] = [];
+
+  forEachInvocationToPrefetch(stub(given), (id) => ids.push(id));
+
+  expect(ids).toEqual(["a", "b"]);
 });

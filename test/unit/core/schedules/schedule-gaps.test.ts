@@ -9,6 +9,7 @@ import {
 } from "#core/model/index";
 import { computeWakeUpPlan, nextDueInGaps, nextDueOf } from "#core/schedules/index";
 import { schedule } from "#fixtures/partition-commands";
+import { stub } from "../../stub.ts";
 
 const MINUTE_MS = 60_000;
 const START_MS = 10_000 * MINUTE_MS;
@@ -65,4 +66,48 @@ test("no sequence of jumps calls a time twice, stops the schedule, or piles up g
       if (change.endMs === undefined) expect(gaps.length).toBeLessThanOrEqual(9);
     }),
   );
+});
+
+test.each([
+  ["calls its gap's last time", 4 * MINUTE_MS - 1, {}, [3], 4],
+  ["leaves its gap out once a later time is due", 4 * MINUTE_MS, {}, [], 4],
+  ["calls its last time before its end", 9 * MINUTE_MS, { endMs: 2 * MINUTE_MS }, [2], undefined],
+])("a schedule that is late in its last gap %s", (_, nowMs, change, minutes, nextMinute) => {
+  const status = stub<ScheduleStatus>({
+    definition: schedule("report", change),
+    next: { dueMs: 0, wakeMs: 0 },
+    gaps: [{ dueMs: 0, untilMs: 3 * MINUTE_MS }],
+    waiting: [],
+    running: [],
+  });
+
+  const { firings, next } = computeWakeUpPlan(status, nowMs, true);
+
+  expect(firings.map(({ dueMs }) => dueMs / MINUTE_MS)).toEqual(minutes);
+  expect(next && next.dueMs / MINUTE_MS).toBe(nextMinute);
+});
+
+test.each([
+  [MINUTE_MS, MINUTE_MS],
+  [MINUTE_MS + 1, undefined],
+])("a gap of the one moment %i has the due time %s", (dueMs, expected) => {
+  const gaps = [{ dueMs, untilMs: dueMs }];
+
+  expect(nextDueInGaps(stub({ definition: schedule("report"), gaps }), 0)?.dueMs).toBe(expected);
+});
+
+test("a schedule that catches up on all times does so in a gap, which then ends", () => {
+  const status = stub<ScheduleStatus>({
+    definition: schedule("report", { catchUp: "all" }),
+    next: { dueMs: 0, wakeMs: 0 },
+    gaps: [{ dueMs: 0, untilMs: 3 * MINUTE_MS }],
+    waiting: [],
+    running: [],
+  });
+
+  expect(computeWakeUpPlan(status, 9 * MINUTE_MS, true)).toMatchObject({
+    backfill: { endMs: 3 * MINUTE_MS },
+    missed: undefined,
+    gaps: undefined,
+  });
 });

@@ -1,6 +1,7 @@
 /** Any cutting of a byte stream gives the frames that were encoded. */
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { encodeSplitFrame } from "#core/service-protocol/frame-codec";
 import { encodeFrame, encodeFrames, type Frame, FrameDecoder } from "#core/service-protocol/index";
 
 function decodeAll(decoder: FrameDecoder, chunks: readonly Uint8Array[]): Frame[] {
@@ -97,4 +98,29 @@ test("small bodies share a buffer, large ones are referenced", () => {
   expect(buffers[1]).toBe(large);
   const expected = Buffer.concat(messages.map(({ type, body }) => encodeFrame(type, body)));
   expect(Buffer.compare(Buffer.concat(buffers), expected)).toBe(0);
+});
+
+test.each([
+  [true, 1, 100_000],
+  [false, 1, 65_536],
+  [false, 70_000, 70_000],
+])("with memory to spare (%s), the first %i bytes of a body take %i", (canSpare, arrived, size) => {
+  const decoder = new FrameDecoder(100_000, { canSpare: () => canSpare });
+
+  decoder.push(encodeFrame(1, new Uint8Array(100_000)).subarray(0, 8 + arrived));
+  decoder.next();
+
+  expect(decoder.bufferedBytes).toBe(size);
+});
+
+test.each([
+  [16_384, "4001", 1],
+  [16_385, "4002", 2],
+])("a frame with a tail of %i bytes has the length %s, in %i parts", (size, length, count) => {
+  const parts = encodeSplitFrame(0x400, Uint8Array.of(7), new Uint8Array(size).fill(9));
+
+  expect([Buffer.concat(parts).toString("hex"), parts.length]).toEqual([
+    `040000000000${length}07${"09".repeat(size)}`,
+    count,
+  ]);
 });

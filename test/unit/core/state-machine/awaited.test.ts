@@ -1,6 +1,7 @@
 // Signed links send their results with `ifOpen`, and get a reply that says what has happened.
 import { expect, test } from "vitest";
-import { type Command, cancellationTimeOf } from "#core/state-machine/index";
+import { resultOfAwakeableOrPromise } from "#core/state-machine/awaited";
+import { type Command, cancellationTimeOf, type PartitionState } from "#core/state-machine/index";
 import { CRAMPED, effectsOf, ROOMY, TestPartition } from "#fixtures/partition";
 import {
   bytes,
@@ -14,6 +15,7 @@ import {
   PIN,
   workflowTarget,
 } from "#fixtures/partition-commands";
+import { stub } from "../../stub.ts";
 
 const id = local("asked");
 const target = workflowTarget("one");
@@ -111,4 +113,48 @@ test("the latest cancellation closes a promise, unless another handler waits for
   expect(await timeOf("shared")).toBeUndefined();
   await kill(local("other"));
   expect(await timeOf("shared")).toBe(partition.nowMs);
+});
+
+test.each([
+  [64, 5],
+  [65, undefined],
+])("a promise with %i pages of listeners that are gone is closed at %s", (count, timeMs) => {
+  const gone = { kind: "invocation", invocationId: local("gone") };
+  const state = stub<PartitionState>({
+    invocations: new Map([[id, { kind: "invoked", metadata: { target } }]]),
+    journals: {
+      index: () => ({ notifications: { has: () => true } }),
+      select: () => [{ appendedAtMs: 5 }],
+    },
+    objects: { promise: () => ({ listeners: [], listenerPage: 1 }) },
+    sinkPages: { get: (at: number) => (at < count ? [gone, { kind: "page", page: at + 1 }] : []) },
+  });
+
+  expect(cancellationTimeOf(state, { invocationId: id, promise: "p" })).toBe(timeMs);
+  expect(cancellationTimeOf(state, { invocationId: id, signal: 17 })).toBe(5);
+  expect(cancellationTimeOf(state, gone)).toBeUndefined();
+});
+
+test("a cancellation closes nothing once its call has ended", async () => {
+  const partition = await TestPartition.open();
+  await partition.apply(invoke(id));
+  await partition.apply({ kind: "cancel-invocation", invocationId: id, requestId: undefined });
+  await partition.attempt(id, PIN, output(), END);
+
+  expect(await partition.read((state) => cancellationTimeOf(state, common))).toBeUndefined();
+});
+
+test("an awakeable's result is read from the journal, as long as there is one", async () => {
+  const partition = await TestPartition.open();
+  await partition.apply(invoke(id, { retention: { ...KEPT, journalMs: 0 } }));
+  await partition.apply(signal(17));
+  const read = (index?: number) =>
+    partition.read(
+      (state) => resultOfAwakeableOrPromise(state, { invocationId: id, signal: index })?.kind,
+    );
+  expect([await read(17), await read(18), await read()]).toEqual(["success", undefined, undefined]);
+
+  await partition.attempt(id, PIN, output(), END);
+
+  expect(await read(17)).toBeUndefined();
 });

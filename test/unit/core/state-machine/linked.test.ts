@@ -1,7 +1,8 @@
 // The answer of a restricted token and a link for the same awakeable or promise, in each order.
 import { expect, test } from "vitest";
-import { decodeNotification, formatAwakeableId } from "#core/model/index";
+import { COMMAND_TYPES, decodeNotification, formatAwakeableId } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
+import { linkCallsOf, noteRestrictedSignal, refusalOfLink } from "#core/state-machine/linked";
 import { CRAMPED, effectsOf, TestPartition } from "#fixtures/partition";
 import {
   bytes,
@@ -13,6 +14,8 @@ import {
   workflowTarget,
 } from "#fixtures/partition-commands";
 import { searchLinks } from "#runtime/partition/inspection/link-search";
+import { stub } from "../../stub.ts";
+import { ID, oneCall } from "./flow-control/one-call.ts";
 
 const invocationId = local("asked");
 const target = workflowTarget("one");
@@ -95,3 +98,82 @@ test.each(KINDS)(
     ]);
   },
 );
+
+test.each([
+  ["invoked", [18, 17], 18],
+  ["invoked", [17, 18], 18],
+  ["invoked", [1], 1],
+  ["completed", [17], undefined],
+])("a call that is %s notes of the restricted answers %j the index %s", (kind, signals, index) => {
+  const { state } = oneCall({ status: { kind } }).turn;
+
+  for (const signal of signals)
+    for (const id of [local("gone"), ID]) noteRestrictedSignal(state, id, signal);
+
+  expect(state.invocations.get(ID)?.metadata.restrictedSignalMax).toBe(index);
+});
+
+test("a call that has ended or is gone has no links", () => {
+  const { state } = oneCall({ status: { kind: "completed" } }).turn;
+
+  expect([ID, local("gone")].flatMap((id) => linkCallsOf(state, id))).toEqual([]);
+});
+
+test.each([
+  [ID, 1, "failure"],
+  [ID, undefined, undefined],
+  [local("other"), 1, undefined],
+])("only a restricted answer to the call's own signal fails a link (%#)", (owner, max, kind) => {
+  const { turn, status } = oneCall({ isCancelled: true, metadata: { restrictedSignalMax: max } });
+  const wait = { invocationId: owner, signal: 1, promise: undefined };
+
+  expect(refusalOfLink(turn.state, { id: ID, metadata: status.metadata }, wait)?.kind).toBe(kind);
+});
+
+test.each(KINDS)(
+  "a link does not keep an unrestricted token from answering $name",
+  async (kind) => {
+    const { link, answer } = await start(kind);
+    await link(0);
+
+    expect(await answer(0, undefined)).toBe("done");
+  },
+);
+
+test.each([
+  ["call", "stet.links", "reject", 1],
+  ["call", "stet.links", "result", 0],
+  ["call", "Other", "reject", 0],
+  ["oneWayCall", "stet.links", "reject", 0],
+] as const)(
+  "a %s of %s/%s makes %i links that take an answer",
+  async (type, service, handler, count) => {
+    const partition = await TestPartition.open();
+    await partition.apply(invoke(ID));
+    const body = Uint8Array.of(10, service.length, ...bytes(service), 18, 6, ...bytes(handler));
+
+    await partition.attempt(
+      ID,
+      PIN,
+      stub({ kind: "command", type: COMMAND_TYPES[type], body, command: { kind: "record-only" } }),
+    );
+
+    expect(await partition.read((state) => linkCallsOf(state, ID))).toHaveLength(count);
+  },
+);
+
+test("a restricted token's named signal marks no awakeable", async () => {
+  const partition = await TestPartition.open();
+  await partition.apply(invoke(ID));
+
+  await partition.apply({
+    kind: "append-signal",
+    invocationId: ID,
+    signal: "99",
+    result,
+    checkedLength: 1,
+    requestId: undefined,
+  });
+
+  expect((await partition.invocation(ID))?.metadata.restrictedSignalMax).toBeUndefined();
+});

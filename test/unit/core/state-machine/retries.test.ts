@@ -1,10 +1,12 @@
 // A failed attempt puts its invocation into the table of retries, and others take it out again.
 import { expect, test } from "vitest";
 import type { AttemptEvent, InvokedStatus } from "#core/model/index";
+import { applyRenewRetries, retryNow } from "#core/state-machine/retries";
 import { ASK, failed } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { effectsOf, TestPartition } from "#fixtures/partition";
-import { invoke, local, queuedFailure, requestId } from "#fixtures/partition-commands";
+import { invoke, local, queuedFailure, requestId, target } from "#fixtures/partition-commands";
+import { ID, NOW_MS, oneCall } from "./flow-control/one-call.ts";
 
 const id = local("subject");
 const DUE_MS = 2 ** 45;
@@ -72,4 +74,32 @@ test("a request to the limits takes no slot behind a forwarded failure", async (
   await limits.call("b", { limit: "m" });
 
   expect(limits.started).toEqual(["a", "b"]);
+});
+
+test.each([
+  [undefined, undefined],
+  [{ dueAtMs: 5 }, { dueAtMs: 5, isQueued: false }],
+  [{ dueAtMs: DUE_MS }, { dueAtMs: NOW_MS, isQueued: false }],
+])("a retry with %j that the invoker has is due now, also for a later leader", (retry, after) => {
+  const { turn, status } = oneCall({ status: { retry } });
+
+  retryNow({ ...turn, nowMs: NOW_MS + 0.5 }, ID, status);
+
+  expect(turn.effects).toEqual([{ kind: "retry-now", invocationId: ID }]);
+  expect(turn.state.invocations.get(ID)).toEqual({ ...status, retry: after });
+});
+
+test.each([
+  [{}, undefined, [{ mustAsk: true, renewedFrom: "down//Service" }]],
+  [{ hasClaims: undefined }, {}, [{ mustAsk: false, renewedFrom: "pinned//Service" }]],
+  [{ hasClaims: undefined, target: target({ scope: "m" }) }, {}, [{ mustAsk: true }]],
+])("a renewal has a new token, and says whether limits apply (%#)", (metadata, pin, effects) => {
+  const retry = { dueAtMs: 5, isQueued: true, skipped: {} };
+  const { turn } = oneCall({ metadata, status: { retry, pin, sequence: 9 } });
+  const retries = [local("gone"), ID, ID].map((invocationId) => ({ invocationId, dueAtMs: 5 }));
+
+  applyRenewRetries(turn, { kind: "renew-retries", retries });
+
+  expect(turn.effects).toMatchObject(effects);
+  expect(turn.state.invocations.get(ID)).toMatchObject({ token: 50, sequence: undefined });
 });

@@ -1,8 +1,13 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { compareRuleSettings, findOverriddenRules } from "#core/model/flow/rule-overrides";
+import {
+  compareRuleSettings,
+  findOverriddenRules,
+  settingsOfRule,
+} from "#core/model/flow/rule-overrides";
 import { matchingRule } from "#core/state-machine/flow-control/slots-and-rules";
 import { limitRule } from "#fixtures/limit-partitions";
+import { stub } from "../../../stub.ts";
 
 const NAMES = ["a", "B", "other"];
 const LEVELS = NAMES.flatMap((a) => NAMES.flatMap((b) => NAMES.map((c) => `${a}/${b}/${c}`)));
@@ -47,4 +52,26 @@ test("a list loses the items whose unit and period the new one lacks", () => {
     dropped: { budgets: ["9/1h"], back_off_on: ["429"] },
     changed: { from: { budgets: ["5tokens/1d"] }, to: { budgets: ["8tokens/1d"] } },
   });
+});
+
+test("a single setting is dropped, changed, kept or new", () => {
+  const settings = settingsOfRule(stub({ concurrency: 1, weight: 2, rates: undefined }));
+
+  expect(settings).toStrictEqual({ concurrency: 1, weight: 2 });
+  expect(compareRuleSettings(settings, { concurrency: 3, rates: ["1/1s"] })).toEqual({
+    dropped: { weight: 2 },
+    changed: { from: { concurrency: 1 }, to: { concurrency: 3 } },
+  });
+});
+
+test("a list can lose several items", () => {
+  const before = { back_off_on: ["429", "503"] };
+
+  expect(compareRuleSettings(before, { back_off_on: [] }).dropped).toEqual(before);
+});
+
+test("a rule overrides an implied one with its own pattern", () => {
+  const rule = { pattern: "a/*", concurrency: 1 };
+
+  expect(findOverriddenRules("a/*", [rule])).toEqual([{ levels: "a/*", rule }]);
 });
