@@ -154,3 +154,22 @@ describe("records under way", () => {
     expect(submitted).toEqual([0, 1]);
   });
 });
+
+test("the last progress awaits submissions, and names what is durable past a failure", async () => {
+  const stream = new RecordStream<string>();
+  const [slow, failing] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  await stream.refuse(0, "early");
+  for (const [at, { promise }] of [failing, slow].entries())
+    await stream.add({ offset: at + 1, orderKey: undefined, byteCount: 0, submit: () => promise });
+  await stream.refuse(3, "late");
+  failing.reject(new Error("lost"));
+
+  const updates: object[] = [];
+  void settled().then(() => slow.resolve());
+  for await (const update of stream.lastProgress()) updates.push(update);
+
+  expect(updates).toEqual([
+    { committedOffset: 0, refused: ["early"] },
+    { committedOffset: 0, refused: [], durableOffsets: [2] },
+  ]);
+});

@@ -188,3 +188,14 @@ test("a backlog of records starts in order and in short turns, and has no call r
   expect(loop.longestTurnMs).toBeLessThan(300);
   expect(loop.refused).toBe(0);
 });
+
+test("calls that wait for a turn have lost no wake-up, and a wake asks for a turn", () => {
+  const loop = new Loop();
+  expect(loop.admission.hasLostWakeUp).toBe(false);
+  loop.admission.wake();
+  expect(loop.deferrals).toBe(1);
+
+  while (loop.admission.waitingCount === 0) loop.call();
+
+  expect(loop.admission.hasLostWakeUp).toBe(false);
+});

@@ -451,3 +451,36 @@ test("a shuffle that ends returns its memory", async () => {
   lab.shuffle.close();
   expect(lab.memory.heldBytes).toBe(0);
 });
+
+test.each([
+  ["ordered", true, [1, 2]],
+  ["alone", false, [1]],
+  ["refused", false, []],
+] as const)(
+  "behind a delivery that is %s, an unsent message has lost its wake-up: %s",
+  async (handover, isLost, sent) => {
+    const lab = new Lab(messages(1, 1));
+    lab.handovers.set(1, handover);
+    await lab.start();
+
+    lab.shuffle.add(2, kill(2).message);
+    expect(lab.shuffle.hasLostWakeUp).toBe(isLost);
+    lab.shuffle.wake();
+
+    expect([lab.shuffle.hasLostWakeUp, lab.sequencesTo(1)]).toEqual([false, sent]);
+  },
+);
+
+test("a message that waits for memory has lost no wake-up, and a wake reads it", async () => {
+  const lab = new Lab([], MIB);
+  await lab.start();
+  lab.memory.hold(2 * MIB);
+  lab.send([invoke(1, 1, { payload: new Uint8Array(MIB / 2) })]);
+  expect([lab.shuffle.hasLostWakeUp, lab.sequencesTo(1)]).toEqual([false, []]);
+
+  lab.memory.release(2 * MIB);
+  lab.shuffle.wake();
+  await lab.settled();
+
+  expect(lab.sequencesTo(1)).toEqual([1]);
+});

@@ -8,6 +8,7 @@ import {
   RULES_MAX,
   type RuleDocument,
 } from "#runtime/schema/rule-document";
+import { stub } from "../../stub.ts";
 
 function write(pattern: string, changes: Partial<RuleWrite> = {}): RuleWrite {
   return {
@@ -123,4 +124,20 @@ describe("rule book", () => {
   ])("pattern %j", (pattern, problem) => {
     expect(findPatternProblem(pattern)).toBe(problem);
   });
+});
+
+test.each([
+  [undefined, ["tokens"]],
+  [null, undefined],
+  [["images"], ["images"]],
+])("writing the permit units %j leaves %j, and the rule's version", (permitUnits, after) => {
+  const rule = { pattern: "m", disabled: false, permitUnits: ["tokens"], version: 1 };
+
+  const { rules } = putRules(
+    stub({ version: 1, rules: [rule] }),
+    [stub({ pattern: "m", disabled: false, permitUnits, precondition: { kind: "none" } })],
+    0,
+  );
+
+  expect(rules).toMatchObject([{ permitUnits: after, version: 1 }]);
 });

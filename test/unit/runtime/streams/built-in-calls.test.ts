@@ -1,5 +1,6 @@
 // What a node makes of a handler's call of `stet.streams`, before anything is written.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
+import { formatAwakeableId } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { bytes, remote } from "#fixtures/partition-commands";
@@ -161,4 +162,46 @@ test.each<[string, Change]>([
 
   expect(problem).toContain(words);
   expect(problem).not.toContain("hush");
+});
+
+const LINK = { service: "stet.links", key: "" };
+const ofAwakeable = (more: object) =>
+  JSON.stringify({ awakeable: formatAwakeableId(remote("a"), 17), ...more });
+
+test.each([
+  ["resolve", 7, ofAwakeable({}), { invocationId: remote("a"), signal: 17 }],
+  ["resolve", 6, ofAwakeable({}), undefined],
+  ["result", 7, JSON.stringify({ invocation: remote("a") }), undefined],
+])(
+  "a link to %s in format %i names only a wait that it guards",
+  (action, format, parameter, link) => {
+    expect(read(action, parameter, { ...LINK, format: () => format })).toEqual({
+      kind: "answered",
+      result: expect.objectContaining({ kind: "success" }),
+      link,
+    });
+  },
+);
+
+test.each([
+  ["resolve", "value", 512, "result"],
+  ["resolve", "value", 513, "problem"],
+  ["reject", "reason", 513, "problem"],
+  ["resolve", "title", 9_000, "result"],
+  ["resolve", "title", 2 ** 20, "problem"],
+])("a link to %s with a %s of %i bytes gives a %s", (action, name, size, kind) => {
+  const text = "x".repeat(name === "value" ? size - 2 : size);
+
+  expect(read(action, ofAwakeable({ [name]: text }), LINK)).toHaveProperty(kind);
+});
+
+test("a long title of a link is shortened", () => {
+  const sign = vi.fn((_grant: object) => "token");
+
+  read("resolve", ofAwakeable({ title: "x".repeat(201) }), {
+    ...LINK,
+    signingKeys: () => ({ sign }),
+  });
+
+  expect(JSON.stringify(sign.mock.lastCall)).toMatch(/"x{197}…"/);
 });

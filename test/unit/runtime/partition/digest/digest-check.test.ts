@@ -100,6 +100,7 @@ describe("a comparison of replicas", () => {
     await until(() => cluster.group(0).leader !== 1);
     expect(cluster.node(1).rebuilt).toEqual([0]);
     expect(cluster.node(1).reports.at(-1)?.verdict).toEqual({ kind: "diverged", nodes: [1] });
+    expect(cluster.errors).toContain("Replicas of a partition differ");
   });
 
   test("is incomplete without a replica that cannot be reached", async () => {
@@ -128,6 +129,7 @@ describe("a comparison of replicas", () => {
     await corrupt(3);
     const verdict = await cluster.node(1).host.checkDigest(0);
     expect(verdict?.kind).toBe("undecided");
+    expect(cluster.errors).toContain("Replicas of a partition differ");
     expect(cluster.group(0).leader).toBe(1);
   });
 

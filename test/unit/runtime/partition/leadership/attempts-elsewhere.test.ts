@@ -1,8 +1,10 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { idIn } from "#fixtures/partition-cluster";
 import { AttemptsElsewhere } from "#runtime/partition/leadership/attempts-elsewhere";
 import type { BusyHandlers } from "#runtime/partition/leadership/busy-handlers";
 import type { LeaderServices } from "#runtime/partition/leadership/leader-services";
+import { stub } from "../../../stub.ts";
+import { virtualTime } from "../../../virtual-time.ts";
 
 const NONE: BusyHandlers = { ids: [], carried: [], locks: [], isLeading: false };
 const CARRYING = { ...NONE, carried: [idIn(0, "carried")] };
@@ -59,4 +61,155 @@ test("a node that stops answering about its attempts gets a minute from then", a
   const answerAt = (ms: number) => (ms < 90_000 ? CARRYING : undefined);
 
   expect(await watch({ answerAt, silentMsAt: () => 0 })).toMatchObject({ seconds: 150 });
+});
+
+const ID = idIn(0, "carried");
+
+interface Peer {
+  readonly answer?: object;
+  readonly silentMs?: number;
+}
+
+/** Begins to ask the peers, which are the nodes from 2 on. A test changes them as time passes. */
+function ask(...peers: Peer[]) {
+  const time = virtualTime();
+  const setElsewhere = vi.fn();
+  const busyHandlersOf = vi.fn(async (node: number) => {
+    const answer = node === 1 ? {} : peers[node - 2]?.answer;
+    return answer && { ...NONE, ...answer };
+  });
+  const elsewhere = new AttemptsElsewhere(
+    0,
+    stub({
+      nodeId: 1,
+      clock: time,
+      scheduler: time,
+      invoker: { carried: { setElsewhere } },
+      holderNodes: () => peers.map((_, at) => at + 2),
+      busyHandlersOf,
+      silentMsOf: (node: number) => peers[node - 2]?.silentMs ?? 0,
+    }),
+  );
+  void elsewhere.watch();
+  return {
+    elsewhere,
+    peers,
+    pass: time.pass,
+    busyHandlersOf,
+    setElsewhere,
+    told: () => setElsewhere.mock.lastCall?.[1],
+  };
+}
+
+test.each([{}, { answer: { isLeading: true } }])(
+  "a living node with %j keeps all calls waiting for 2 s",
+  async (peer) => {
+    const { elsewhere, pass, told } = ask(peer, { silentMs: 1 });
+    const onKnown = vi.fn();
+    void elsewhere.whenKnown().then(onKnown);
+    const view = () => [
+      elsewhere.has(ID),
+      elsewhere.hasAny,
+      elsewhere.isEmpty,
+      onKnown.mock.calls.length,
+      told(),
+    ];
+
+    await pass(1_999);
+    expect(view()).toEqual([true, false, false, 0, "unknown"]);
+    await pass(1);
+
+    expect(view()).toEqual([false, false, true, 1, { ids: [], locks: [] }]);
+    expect([elsewhere.isAwaited(ID), elsewhere.awaitedStepMs]).toEqual([true, 0]);
+  },
+);
+
+test.each([
+  [9_999, true],
+  [10_000, false],
+])(
+  "a node that is silent for %i ms delays no answer, and is awaited: %s",
+  async (silentMs, isAwaited) => {
+    const { elsewhere, pass } = ask({ silentMs });
+
+    await pass();
+
+    expect([elsewhere.has(ID), elsewhere.isAwaited(ID)]).toEqual([false, isAwaited]);
+  },
+);
+
+test("an abandoned handler counts for six seconds, and a lock until it is free", async () => {
+  const { elsewhere, peers, pass, told } = ask({ answer: { ids: [ID], locks: ["key"] } });
+  await pass(5_999);
+  expect([elsewhere.has(ID), elsewhere.hasAny]).toEqual([true, true]);
+  await pass(1);
+  expect(elsewhere.has(ID)).toBe(false);
+
+  peers[0] = { answer: {} };
+  await pass(249);
+  expect(told()).toEqual({ ids: [], locks: ["key"] });
+  await pass(1);
+
+  expect([told(), vi.getTimerCount()]).toEqual(["none", 0]);
+});
+
+test.each([
+  [CARRYING, { ids: [ID], locks: [] }, { ids: [], locks: [] }],
+  [{ locks: ["key"] }, { ids: [], locks: ["key"] }, "none"],
+])(
+  "the last answer of a living node counts for ten seconds (%#)",
+  async (answer, before, after) => {
+    const { peers, pass, told } = ask({ answer });
+
+    peers[0] = {};
+    await pass(10_000);
+    expect(told()).toEqual(before);
+    await pass(250);
+
+    expect(told()).toEqual(after);
+  },
+);
+
+test("a node that had no attempts is not awaited when it stops answering", async () => {
+  const { elsewhere, peers, pass } = ask({ answer: {} }, { answer: CARRYING });
+
+  peers[0] = {};
+  await pass(11_000);
+
+  expect(elsewhere.awaitedStepMs).toBeUndefined();
+});
+
+test("the attempts of a dead node end in the next round, whatever the others say", async () => {
+  const { peers, pass, told } = ask({ answer: CARRYING }, { answer: {} });
+
+  peers.splice(0, 2, { silentMs: Infinity }, {});
+  await pass(50);
+
+  expect(told()).toBe("none");
+});
+
+test("an answer gives a node its whole minute again", async () => {
+  const { elsewhere, peers, pass } = ask({});
+  peers[0] = { answer: CARRYING };
+  await pass(950);
+  peers[0] = {};
+  await pass(50);
+
+  vi.setSystemTime(60_700);
+  await pass(50);
+  expect(elsewhere.isAwaited(ID)).toBe(true);
+  await pass(250);
+
+  expect(elsewhere.isAwaited(ID)).toBe(false);
+});
+
+test("an ended leadership releases those that wait, and ignores late answers", async () => {
+  const { elsewhere, pass, told } = ask({ answer: CARRYING });
+  const onRound = vi.fn();
+  void elsewhere.nextRound().then(onRound);
+
+  elsewhere.close();
+  await pass();
+
+  expect([told(), onRound.mock.calls.length, vi.getTimerCount()]).toEqual(["none", 1, 0]);
 });

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import {
   LARGE_PROPOSAL_BYTES,
   ProposalBacklog,
@@ -68,4 +68,26 @@ describe("proposals that wait for room", () => {
     expect([dropped, proposed]).toEqual([["a1"], []]);
     expect(queue.hasLostWakeUp).toBe(false);
   });
+});
+
+test.each([true, false])(
+  "a waiting proposal has lost its wake-up unless the log is full (%s)",
+  (isFull) => {
+    const backlog = new ProposalBacklog(() => isFull);
+
+    backlog.push({ sender: "a", bytes: 1, propose: () => true });
+
+    expect(backlog.hasLostWakeUp).toBe(!isFull);
+  },
+);
+
+test("a large proposal that the log has refused is not tried again in one wake-up", () => {
+  const backlog = new ProposalBacklog(() => true);
+  const [refused, bytes] = [vi.fn(() => false), LARGE_PROPOSAL_BYTES + 1];
+  for (const size of [bytes, 1]) backlog.push({ sender: "a", bytes: size, propose: () => true });
+  backlog.push({ sender: "b", bytes, propose: refused });
+
+  backlog.wake();
+
+  expect([backlog.holds("a"), refused.mock.calls.length]).toEqual([false, 1]);
 });

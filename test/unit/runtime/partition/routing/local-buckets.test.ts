@@ -121,3 +121,30 @@ test("a node with little to do keeps its calls, however idle the others are", ()
   expect(localCallFraction({ own: 0.9, others: [] })).toBe(1);
   expect(localCallFraction({ own: 1, others: [0, 0] })).toBeCloseTo(1 / 3);
 });
+
+test("a busy leader of all partitions prefers none, but keeps calls beside their callers", () => {
+  const node = new Node();
+  node.led = new Set(Array(COUNT).keys());
+  node.attempts = 600;
+
+  expect(node.localBuckets.next("Greeter")).toBeUndefined();
+  expect(node.localBuckets.nextBeside("Greeter", 4)?.length).toBeLessThan(SERVICE_BUCKET_COUNT);
+});
+
+test("a node that leads nothing prefers no bucket, nor a partition that has none", () => {
+  const node = new Node();
+  node.led = new Set();
+
+  expect([
+    node.localBuckets.next("Greeter"),
+    node.localBuckets.nextBeside("Greeter", COUNT),
+  ]).toEqual([undefined, undefined]);
+});
+
+test("the buckets beside a caller are computed once for each service", () => {
+  const { localBuckets } = new Node();
+
+  const [first, , again] = ["A", "B", "A"].map((name) => localBuckets.nextBeside(name, 4));
+
+  expect(again).toBe(first);
+});

@@ -1,0 +1,152 @@
+// What becomes of a running attempt and its reports when its replica stops leading.
+import { expect, onTestFinished, test, vi } from "vitest";
+import { assertPresent } from "#base/assert";
+import { decodeRecord } from "#core/records/command-codec";
+import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
+import { request, target } from "#fixtures/partition-commands";
+import type { PartitionProcessor } from "#runtime/partition/processor";
+
+const id = idIn(0, "held");
+const PAUSE = { kind: "pause-invocation", invocationId: id } as const;
+
+async function start(format = 7, replicas = [1, 2]) {
+  const cluster = await FakeCluster.start({ partitionCount: 1, replicas });
+  onTestFinished(() => cluster.close());
+  cluster.format = format;
+  const { host, invoker } = cluster.node(1);
+  const content = request(id, { target: target({ handler: "hold" }) });
+  await host.request(id, {
+    kind: "append-invocation",
+    request: content,
+    mode: "send",
+    fresh: true,
+  });
+  await invoker.whenRunning(id);
+  const group = cluster.group(0);
+  const commands = () => group.entries.map(({ data }) => decodeRecord(data).command);
+  return {
+    cluster,
+    group,
+    host,
+    invoker,
+    commands,
+    processor: assertPresent(host.processor(0), "node 1 has a replica"),
+  };
+}
+
+test.each([
+  [7, [1, 2], false, true],
+  [6, [1, 2], false, false],
+  [7, [1], false, false],
+  [7, [1, 2], true, false],
+])(
+  "in format %i on %j, diverged: %s, attempts outlive their leader: %s",
+  async (format, replicas, hasDiverged, areCarried) => {
+    const { group, invoker, processor } = await start(format, replicas);
+    const [abortAll, setElsewhere] = [
+      vi.spyOn(invoker, "abortAll"),
+      vi.spyOn(invoker.carried, "setElsewhere"),
+    ];
+
+    if (hasDiverged) processor.quarantine();
+    else await group.elect(undefined);
+
+    expect(abortAll.mock.calls.map((args) => args.at(-1))).toEqual([areCarried]);
+    expect(setElsewhere.mock.lastCall).toEqual([0, "none"]);
+  },
+);
+
+test.each(["isHeld", "isOverloaded"] as const)(
+  "a result that a log has not taken (%s) reaches the next leader",
+  async (flag) => {
+    const { group, invoker, processor, commands } = await start();
+    expect(processor.hasUnappliedReports).toBe(false);
+    group[flag] = true;
+    invoker.finish(id);
+    if (flag === "isHeld") expect(processor.hasUnappliedReports).toBe(true);
+
+    await group.elect(undefined);
+    expect(processor.hasUnappliedReports).toBe(true);
+    group[flag] = false;
+    await group.elect(2);
+    await until(() => !processor.hasUnappliedReports);
+
+    expect(commands().filter(({ kind }) => kind === "attempt-event")).toMatchObject([
+      { events: { length: 3 } },
+    ]);
+  },
+);
+
+test("a report waits while the log is full, and a pause waits for it", async () => {
+  const { group, host, invoker, processor, commands } = await start();
+  const hasLost = () => processor.leader?.queues.some(([, queue]) => queue.hasLostWakeUp);
+  group.isOverloaded = true;
+  invoker.finish(id);
+  expect(hasLost()).toBe(false);
+  group.isOverloaded = false;
+  expect(hasLost()).toBe(true);
+
+  await host.request(id, PAUSE);
+  processor.onCapacity();
+
+  expect([commands().at(-1), hasLost()]).toMatchObject([{ afterStep: true }, false]);
+});
+
+test("a pause waits for a step that an earlier leader runs", async () => {
+  const { cluster, group, invoker, commands } = await start();
+  invoker.busy.add(id);
+  await group.elect(2);
+
+  await cluster.node(2).host.request(id, PAUSE);
+
+  expect(commands().at(-1)).toMatchObject({ afterStep: true });
+});
+
+test("a new leader reads an inherited call only behind its fence", async () => {
+  const { cluster, group, commands } = await start();
+  await group.elect(2);
+
+  const input = await cluster.node(2).host.processor(0)?.leader?.readInput(id);
+
+  expect([input, commands().at(-1)]).toMatchObject([
+    { inherited: undefined },
+    { kind: "attempt-event", events: [] },
+  ]);
+});
+
+test.each<[string, (processor: PartitionProcessor) => unknown]>([
+  ["diverges", (processor) => processor.quarantine()],
+  ["closes", (processor) => processor.close()],
+  [
+    "gets an image",
+    async (processor) => {
+      const image = await processor.snapshot();
+      await processor.restore(image.chunks(), image.index);
+    },
+  ],
+])("a replica that %s gives up the attempts that it carries", async (_, act) => {
+  const { group, invoker, processor } = await start();
+  await group.elect(undefined);
+  Object.assign(invoker.carried, { of: () => [id] });
+  const cutOff = vi.spyOn(invoker, "cutOff");
+
+  await act(processor);
+
+  expect(cutOff.mock.calls).toEqual([[id]]);
+});
+
+test("a delivery that waits for a hung disk is lost once, when leadership ends", async () => {
+  const { group, processor } = await start();
+  const disk = Promise.withResolvers<void>();
+  const preload = vi.spyOn(processor.store.invocations, "preload").mockReturnValue(disk.promise);
+  const outcome = { onApplied: vi.fn(), onLost: vi.fn() };
+  const message = { kind: "kill", targetId: idIn(0, "unread") } as const;
+  processor.deliver({ kind: "deliver", producer: 1, items: [{ sequence: 1, message }] }, outcome);
+  await until(() => preload.mock.calls.flat(2).includes(message.targetId));
+
+  await group.elect(undefined);
+  disk.resolve();
+  await group.settled();
+
+  expect([outcome.onLost.mock.calls.length, outcome.onApplied.mock.calls.length]).toEqual([1, 0]);
+});
