@@ -318,3 +318,14 @@ describe("the digest of a partition", () => {
     expect(await digestOf(engine)).toBe(whole);
   });
 });
+
+test("a block ends where its caller starts a new part", async () => {
+  const image = await PartitionImage.take((await filled()).engine, PARTITION_ID);
+  const ends: boolean[] = [];
+  let rows = 0;
+
+  for await (const { endsPart } of image.blocks(() => ++rows === 2)) ends.push(endsPart);
+  await image.close();
+
+  expect(ends.slice(0, 3)).toEqual([false, true, false]);
+});
