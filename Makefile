@@ -36,10 +36,12 @@ install = { waited=0; while sleep 1 && kill -0 $$$$ 2>/dev/null; do waited=$$((w
   [ $$((waited % 5)) -ne 0 ] || echo "  still installing ($$waited s)"; done & } && \
   npm ci --loglevel=error $(1)
 
-# Installs only when the lock file differs from the one that was installed last.
+# Installs only when the lock file differs from the one that was installed last. npm 10 drops
+# the link to the packaged Node when it leaves out those of other platforms, so this makes it again.
 node_modules/.stet-setup: package-lock.json
 	@cmp -s package-lock.json $@ || { echo "Installing dependencies" && $(call install,); }
 	@cp package-lock.json $@
+	@cd node_modules/.bin && for node in ../node-*/bin/node; do [ ! -x $$node ] || ln -sf $$node node; done
 	@ln -sf ../../src/cli/launcher.js node_modules/.bin/stet
 
 # The original's binaries: 200 MB, for the targets that compare with it.

@@ -2,13 +2,14 @@
 // of it without a parameter. make calls it, and so does npm when it installs the package from git:
 // then there may be no make, and the Node is the one of the user, from version 18.
 
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   copyFileSync,
   existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   writeFileSync,
@@ -265,6 +266,14 @@ function noteRevision() {
   writeFileSync(join(OUTPUT, "revision"), execFileSync("git", words));
 }
 
+/** Returns the Node that will run the server: the one that this package brings along, if any. */
+function findServerNode() {
+  const packaged = Object.keys(require("../../package.json").optionalDependencies)
+    .filter((name) => name.endsWith(`-${process.platform}-${process.arch}`))
+    .map((name) => join(ROOT, "node_modules", name, "bin", "node"));
+  return realpathSync(packaged.find(existsSync) ?? process.execPath);
+}
+
 const TASKS = {
   server: bundleServer,
   console: bundleConsole,
@@ -274,5 +283,13 @@ const TASKS = {
   templates: copyTemplates,
   revision: noteRevision,
 };
+// The bundle gets only those exports of Node's modules that this process sees, and an older Node
+// lacks some.
+const serverNode = findServerNode();
+if (serverNode !== realpathSync(process.execPath)) {
+  const { status, error } = spawnSync(serverNode, process.argv.slice(1), { stdio: "inherit" });
+  if (error !== undefined) throw error;
+  process.exit(status ?? 1);
+}
 const chosen = process.argv.slice(2);
 for (const name of chosen.length === 0 ? Object.keys(TASKS) : chosen) await TASKS[name]();

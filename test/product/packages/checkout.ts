@@ -8,24 +8,32 @@ import process from "node:process";
 import { findFreePorts } from "#fixtures/free-ports";
 import { ROOT } from "../../../deploy/packages/places.ts";
 import { runCommand } from "../../../deploy/packages/run-command.ts";
+import { prepareMachine } from "../newcomer/machine.ts";
 import { type Addresses, callRegistered, count } from "./first-calls.ts";
 
 const CTRL_C = "\u0003";
 
 /** @throws Error if it does not work. Takes what is committed */
 export async function tryCheckout(): Promise<void> {
-  const folder = mkdtempSync(join(tmpdir(), "stet-checkout-"));
+  const scratch = mkdtempSync(join(tmpdir(), "stet-checkout-"));
+  const folder = join(scratch, "stet");
   try {
+    // This is the oldest Node that the README allows, with its own version of npm.
+    const machine = await prepareMachine(["node18", "npm10"], join(scratch, "programs"));
     await runCommand("git", ["clone", "--quiet", ROOT, folder]);
-    await develop(folder, callRegistered);
-    await develop(folder, (node) => count(node, 2));
+    await develop(folder, machine, callRegistered);
+    await develop(folder, machine, (node) => count(node, 2));
   } finally {
-    rmSync(folder, { recursive: true });
+    rmSync(scratch, { recursive: true });
   }
 }
 
 /** Runs `make dev` meanwhile, and ends it with Ctrl-C. */
-async function develop(folder: string, use: (node: Addresses) => Promise<void>): Promise<void> {
+async function develop(
+  folder: string,
+  machine: NodeJS.ProcessEnv,
+  use: (node: Addresses) => Promise<void>,
+): Promise<void> {
   const [ingress = 0, admin = 0, node = 0, service = 0] = await findFreePorts(4);
   const environment = {
     STET_INGRESS__BIND_PORT: String(ingress),
@@ -33,7 +41,7 @@ async function develop(folder: string, use: (node: Addresses) => Promise<void>):
     STET_BIND_PORT: String(node),
     PORT: String(service),
   };
-  const env = { ...process.env, ...environment };
+  const env = { ...process.env, ...machine, ...environment };
   // In a terminal, which is where Ctrl-C comes from.
   const terminal = ["--quiet", "--return", "--command", "make dev", "/dev/null"];
   const development = spawn("script", terminal, { cwd: folder, env });
