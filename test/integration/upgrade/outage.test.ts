@@ -33,8 +33,10 @@ test("the outage of v7 has skipped retries, a suspect, dead timers and compresse
   for await (const [, call] of tables.invocations())
     if (call.kind === "invoked") retries.push(call.retry);
   const owners = [];
-  for (const { invocationId } of await tables.timers(undefined, 100))
-    owners.push((await tables.invocation(invocationId))?.kind ?? "purged");
+  for (const timer of await tables.timers(undefined, 100)) {
+    if (timer.kind !== "sleep") continue;
+    owners.push((await tables.invocation(timer.invocationId))?.kind ?? "purged");
+  }
   const log = readFileSync(join(directory, "data/upgraded/log-store/0000000000000001.log"));
 
   expect({

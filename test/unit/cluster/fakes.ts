@@ -6,11 +6,6 @@ import { SimWorld } from "../../simulation/sim-world.ts";
 /** The monotonic clock starts here, so that a time differs from a duration. */
 export const ORIGIN_MS = 1_000_000;
 
-/** Passes off the members that a test needs as a whole `T`. */
-export function fake<T>(members: object): T {
-  return members as T;
-}
-
 export function errorWithCode(code: string): Error {
   return Object.assign(new Error(code), { code });
 }

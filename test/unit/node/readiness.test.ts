@@ -1,7 +1,8 @@
 // Method: node 1 of a made-up cluster, in which each digit is a node.
 import { expect, test } from "vitest";
 import { Readiness } from "../../../src/node/health/readiness.ts";
-import { fake, surroundings } from "../cluster/fakes.ts";
+import { surroundings } from "../cluster/fakes.ts";
+import { stub } from "../stub.ts";
 
 const CUT_OFF = "this node reaches no majority of its cluster";
 
@@ -17,7 +18,7 @@ async function start(voters: string, partitions: readonly string[]) {
     groups: () => [{ confState: { voters: [...voters].map(Number) } }],
     table: { partitions: partitions.map((ids) => ({ replicas: nodesOf(ids) })) },
   };
-  const readiness = new Readiness(fake(cluster), world, options.clock);
+  const readiness = new Readiness(stub(cluster), world, options.clock);
   await readiness.open();
   await world.runFor(0);
   return (living: string, checks: number) => {

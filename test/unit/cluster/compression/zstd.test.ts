@@ -1,7 +1,7 @@
 import { PassThrough } from "node:stream";
 import { expect, test } from "vitest";
 import { createTransform, decompressFrame } from "../../../../cluster/compression/zstd.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 test.each([
   ["works", {}, 7, [false]],
@@ -18,7 +18,7 @@ test.each([
       streams.unshift(Object.assign(new PassThrough(), native));
       return streams[0];
     };
-    const transform = createTransform(fake(open), () => Uint8Array.of(1));
+    const transform = createTransform(stub(open), () => Uint8Array.of(1));
 
     const lengths = [1, 2].map(() => transform(new Uint8Array(5), new Uint8Array(10)));
 

@@ -8,7 +8,7 @@ import {
   withCompression,
 } from "#engine";
 import { withDecompression } from "../../../../cluster/engine/compressing-engine.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 const EMPTY = new Uint8Array(0);
 const ALL = { start: EMPTY, end: EMPTY };
@@ -113,6 +113,6 @@ test("the engine passes on a compaction, and whether it is full", async () => {
 test("a store whose mark cannot be read is closed", async () => {
   const store = { get: () => Promise.reject(new Error("bad block")), close: vi.fn() };
 
-  await expect(withCompression(fake(store), () => true)).rejects.toThrow("bad block");
+  await expect(withCompression(stub(store), () => true)).rejects.toThrow("bad block");
   expect(store.close).toHaveBeenCalledOnce();
 });

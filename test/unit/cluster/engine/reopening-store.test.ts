@@ -8,7 +8,7 @@ import {
   WriteBatch,
 } from "#engine";
 import { ReopeningStore } from "../../../../cluster/engine/reopening-store.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 const MISSING = new Error("000009.blob: No such file or directory");
 const KEY = Uint8Array.of(1);
@@ -22,7 +22,7 @@ async function start(failingViews: number, error = MISSING, rowsPerView = 0) {
   let count = 0;
   const open = vi.fn(async () => {
     const view = count++;
-    return fake<ReadOnlyStore>({
+    return stub<ReadOnlyStore>({
       get: async () => (view < failingViews ? Promise.reject(error) : KEY),
       async *iterate(range: KeyRange, options: ScanOptions) {
         for (const [at, row] of (await engine.scan(range, options)).entries()) {

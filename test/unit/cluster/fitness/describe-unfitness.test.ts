@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { describeUnfitness } from "../../../../cluster/fitness/describe-unfitness.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 test.each([
   [{ cause: "disk-hung", figure: 4_400 }, /^its disk .* for 4 s\. Check or replace its volume$/],
@@ -11,5 +11,5 @@ test.each([
   [{ cause: "heat" }, /the cause "heat"\. See its own health$/],
   [{ cause: "clock", figure: 60_000, isRecovering: true }, /^it has recovered.* by 60 s$/],
 ])("the verdict %j reads %s", (unfitness, text) => {
-  expect(describeUnfitness(fake(unfitness))).toMatch(text);
+  expect(describeUnfitness(stub(unfitness))).toMatch(text);
 });

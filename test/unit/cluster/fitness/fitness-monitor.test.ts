@@ -7,7 +7,8 @@ import {
   type FitnessMonitorOptions,
 } from "../../../../cluster/fitness/fitness-monitor.ts";
 import { writingPeers } from "../../../../cluster/fitness/writing-peers.ts";
-import { fake, ORIGIN_MS, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { ORIGIN_MS, surroundings } from "../fakes.ts";
 
 const HUNG = { cause: "disk-hung", figure: 4_000, othersFigure: 0, isRecovering: false } as const;
 
@@ -32,7 +33,7 @@ function start(peers = [2, 3], more: Partial<FitnessMonitorOptions> = {}) {
     probeLink: vi.fn(async (_node: number, _timeoutMs: number) => true),
     onJudged: vi.fn(),
   };
-  monitor.start(fake(node));
+  monitor.start(stub(node));
   const sound = monitor.vitals();
   return {
     monitor,
@@ -165,7 +166,7 @@ test("Raft hears once that a peer's disk hangs or works again, until it stops wa
   const { monitor, hear } = start([2]);
   const [onChange, stopInner] = [vi.fn(), vi.fn()];
   const peers = writingPeers(
-    fake({ isAlive: () => false, onPeerChange: () => stopInner }),
+    stub({ isAlive: () => false, onPeerChange: () => stopInner }),
     monitor,
   );
   const stop = peers.onPeerChange(onChange);
@@ -203,7 +204,7 @@ test("pings before the start set the timer only with the start", () => {
 
   hear();
   expect([timers.size, monitor.vitals().declines]).toEqual([0, false]);
-  monitor.start(fake(node));
+  monitor.start(stub(node));
 
   expect(timers.size).toBe(1);
 });
@@ -216,7 +217,7 @@ describe("the vitals", () => {
     };
     const clocks = { read: () => ({ wallMs: -5, isClockConfirmed: true }), notePing: vi.fn() };
     const { monitor, node, hear } = start([2], {
-      clocks: fake(clocks),
+      clocks: stub(clocks),
       serverVitals: () => listsOf(17),
     });
     node.declines.mockReturnValue(true);
@@ -295,7 +296,7 @@ test.each([
   const { monitor, hear, pass } = start([2]);
   hear();
 
-  monitor.notePeerChange(fake({ nodeId: 2, cause }));
+  monitor.notePeerChange(stub({ nodeId: 2, cause }));
   pass(1);
 
   expect([monitor.vitals().lateSeconds, monitor.peers().length]).toEqual([gaps, known]);
@@ -412,7 +413,7 @@ describe("a node's disk", () => {
 
     pass(1, () => hear({ declines: true }));
     expect(monitor.vitals()).toMatchObject({ unfitness: undefined, isOnProbation: true });
-    for (const nodeId of [2, 3]) monitor.notePeerChange(fake({ nodeId, cause: "removed" }));
+    for (const nodeId of [2, 3]) monitor.notePeerChange(stub({ nodeId, cause: "removed" }));
     pass(29);
 
     expect([monitor.vitals().isOnProbation, timers.size]).toEqual([false, 0]);

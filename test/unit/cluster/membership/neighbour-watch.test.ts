@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { encodeJson } from "#base/json-bytes";
 import { ConnectivityProber } from "../../../../cluster/membership/neighbour-watch.ts";
-import { fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { surroundings } from "../fakes.ts";
 
 test("a node blames its own address only for silent members that it can dial", async () => {
   const { world, options, reported } = surroundings();
@@ -16,9 +17,9 @@ test("a node blames its own address only for silent members that it can dial", a
   );
   new ConnectivityProber({
     ...options,
-    calls: fake({ callAddress: async () => encodeJson({ hearsCaller: false }) }),
-    peers: fake({ peers: () => nodes }),
-    membership: fake({ self: nodes[0], nodes: () => nodes }),
+    calls: stub({ callAddress: async () => encodeJson({ hearsCaller: false }) }),
+    peers: stub({ peers: () => nodes }),
+    membership: stub({ self: nodes[0], nodes: () => nodes }),
     seedAddresses: [],
   }).start();
 

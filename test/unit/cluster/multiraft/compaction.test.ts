@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { LogCompactor } from "../../../../cluster/multiraft/compaction.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 test.each([
   [9, 500],
@@ -16,8 +16,8 @@ test.each([
   };
   const host = { limits: {}, store: { bytesToCompact: () => 500, compact() {} } };
   const compactor = new LogCompactor(
-    fake(host),
-    fake({ log, members: { followers: () => [] }, node() {} }),
+    stub(host),
+    stub({ log, members: { followers: () => [] }, node() {} }),
   );
 
   compactor.flushed(9, "request");

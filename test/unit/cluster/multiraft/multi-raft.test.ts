@@ -4,7 +4,8 @@ import { silentMetrics } from "#fixtures/silent-metrics";
 import { createMessage, EMPTY_BYTES, type Message } from "#raft";
 import { MultiRaft } from "../../../../cluster/multiraft/multi-raft.ts";
 import { SimDisk } from "../../../simulation/sim-disk.ts";
-import { fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { surroundings } from "../fakes.ts";
 import { TRIO } from "../repair/damaged-node.ts";
 
 const entryAt = (index: number) =>
@@ -23,8 +24,8 @@ async function open() {
     segmentBytes: 4_096,
     disk: new SimDisk(world).mount(world.process()),
     snapshotDisk: new SimDisk(world).mount(world.process()),
-    transport: fake(transport),
-    snapshotTransport: fake(transport),
+    transport: stub(transport),
+    snapshotTransport: stub(transport),
     fitness,
     replicas: { nodeOf: same, replicaOn: same },
     limits: { electionTicks: 10 },
@@ -44,7 +45,7 @@ async function open() {
     return world.runFor(5);
   };
   const lead = async () => {
-    replica.start(fake(machine));
+    replica.start(stub(machine));
     replica.campaign();
     await world.runFor(5);
     for (const type of ["pre-vote-response", "vote-response"] as const) await hear(type);
@@ -77,7 +78,7 @@ test.each([
 
 test("a node whose write hangs takes neither entries nor snapshots", async () => {
   const { world, replica, machine, fitness, transport, hear } = await open();
-  replica.start(fake(machine));
+  replica.start(stub(machine));
   await hear("append", { term: 2, entries: [entryAt(1)] });
 
   fitness.isStalled = true;

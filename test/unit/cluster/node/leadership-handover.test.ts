@@ -4,7 +4,8 @@ import { expect, test, vi } from "vitest";
 import { encodeJson } from "#base/json-bytes";
 import type { Message } from "#raft";
 import { LeadershipHandover } from "../../../../cluster/node/leadership-handover.ts";
-import { countLeftTimers, fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { countLeftTimers, surroundings } from "../fakes.ts";
 
 const UNFIT = { unfitness: {} };
 
@@ -58,7 +59,7 @@ function start(given: Situation = {}) {
     },
     multiRaft,
   };
-  const handover = new LeadershipHandover(fake(parts));
+  const handover = new LeadershipHandover(stub(parts));
   const drain = (deadlineMs: number) => world.settle(handover.drain(deadlineMs));
   return { world, handover, drain, replica, status, multiRaft, sent, asked, transfers };
 }

@@ -1,14 +1,14 @@
 import { expect, test, vi } from "vitest";
 import type { MonitoredNode } from "../../../../cluster/fitness/fitness-monitor.ts";
 import { monitorNode } from "../../../../cluster/node/monitor-node.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 function start(isStopping = false, storageState = "ready") {
   const fitness = { start: vi.fn(), notePeerChange: vi.fn() };
   const transport = { onPeerChange: vi.fn(), call: vi.fn() };
   monitorNode(
-    fake({ fitness, transport, multiRaft: { storageState } }),
-    fake({}),
+    stub({ fitness, transport, multiRaft: { storageState } }),
+    stub({}),
     () => isStopping,
   );
   return { fitness, transport, node: fitness.start.mock.lastCall?.[0] as MonitoredNode };

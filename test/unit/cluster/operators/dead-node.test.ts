@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { requireReplaceable } from "../../../../cluster/operators/dead-node.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 const OTHERS = [{ nodeId: 1 }];
 const BOTH = [...OTHERS, { nodeId: 2 }];
 const remove = (change: object) => () =>
   requireReplaceable(2, [
-    fake({ partitionId: 7, members: BOTH, replicas: BOTH, hasQuorum: true, ...change }),
+    stub({ partitionId: 7, members: BOTH, replicas: BOTH, hasQuorum: true, ...change }),
   ]);
 
 test.each([

@@ -18,7 +18,7 @@ import {
   explainImpossibleReplication,
   type Replication,
 } from "../../../../cluster/placement/replication.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 import { PlacementModel, placementNodes } from "./placement-model.ts";
 
 const parse = (text: string) => parseReplicationSetting(text) as Replication;
@@ -161,7 +161,7 @@ test.each([
       .map((ids) => ({ replicas: [...ids].map((id) => ({ nodeId: Number(id) })) }));
 
     expect(
-      findSpreadSingleCopies(fake({ replication: { nodeCopies }, partitions }), fake(nodes)),
+      findSpreadSingleCopies(stub({ replication: { nodeCopies }, partitions }), stub(nodes)),
     ).toEqual(found);
   },
 );

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { nodeCanLead, replicaCanLead } from "../../../../cluster/placement/node-report.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 
 test.each([
   [{}, true],
@@ -9,7 +9,7 @@ test.each([
   [{ isStopping: true }, false],
   [{ storageState: "damaged" }, false],
 ])("a node with %j can lead: %s", (change, can) => {
-  expect(nodeCanLead(fake({ isStopping: false, storageState: "ready", ...change }))).toBe(can);
+  expect(nodeCanLead(stub({ isStopping: false, storageState: "ready", ...change }))).toBe(can);
 });
 
 test.each([
@@ -21,5 +21,5 @@ test.each([
 ])("a replica with %j can lead: %s", (change, can) => {
   const replicas = [{ partitionId: 0, replicaId: 2, voters: [1, 2], ...change }];
 
-  expect(replicaCanLead(fake({ replicas }), 0)).toBe(can);
+  expect(replicaCanLead(stub({ replicas }), 0)).toBe(can);
 });

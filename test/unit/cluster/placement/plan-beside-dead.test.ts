@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
 import { planPlacement } from "../../../../cluster/placement/plan-placement.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 import { PlacementModel, placementNodes } from "./placement-model.ts";
 
 const copies = (nodeCopies: number) => ({ nodeCopies, zoneCopies: 1 });
@@ -103,7 +103,7 @@ function replan(states: string, placement: string, nodeCopies: number, observed 
     ...observed,
   };
   const planned = planPlacement({
-    table: fake({ ...table, partitions }),
+    table: stub({ ...table, partitions }),
     nodes,
     groups: new Map([[0, group]]),
     changesPerNodeMax: 9,

@@ -11,7 +11,8 @@ import type { DataDirectory } from "../../../../cluster/membership/data-director
 import type { MultiRaft } from "../../../../cluster/multiraft/multi-raft.ts";
 import { type RepairRecord, RepairRecordFile } from "../../../../cluster/repair/repair-record.ts";
 import { SimDisk } from "../../../simulation/sim-disk.ts";
-import { fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { surroundings } from "../fakes.ts";
 
 export const DAY_MS = 86_400_000;
 export const DAMAGE = new Error("bad block");
@@ -42,7 +43,7 @@ export class Store extends MemoryEngine {
   }
 
   override snapshot(): KeyValueSnapshot {
-    return fake({ iterate: this.#read.bind(this), release: () => this.events.push("release") });
+    return stub({ iterate: this.#read.bind(this), release: () => this.events.push("release") });
   }
 
   override async flush(): Promise<void> {
@@ -70,7 +71,7 @@ export function fakePeers() {
     ask: async (service: string, request: object, from: number) =>
       decodeJson<unknown>((await services.get(service)?.(encodeJson(request), from)) as Uint8Array),
   };
-  const transport = fake<NodeTransport>({
+  const transport = stub<NodeTransport>({
     ...peers,
     register: services.set.bind(services),
     call: async ({ nodeId }: { nodeId: number }, payload: Uint8Array) =>
@@ -149,14 +150,14 @@ export async function damagedNode(confState = TRIO) {
     onDamaged: vi.fn<StoreRepairOptions["onDamaged"]>(),
   } satisfies StoreRepairOptions;
   const texts = new Map<string, string>();
-  const directory = fake<DataDirectory>({
+  const directory = stub<DataDirectory>({
     enginePath: "db",
     identity: { isProvisioned: true },
     readText: (name: string) => texts.get(name),
     writeText: vi.fn((name: string, text: string) => texts.set(name, text)),
     close: vi.fn(),
   });
-  const options = fake<ClusterOptions>({
+  const options = stub<ClusterOptions>({
     ...around.options,
     repair,
     onFatal,
@@ -169,7 +170,7 @@ export async function damagedNode(confState = TRIO) {
   };
   const sent: string[] = [];
   const staging = { find: vi.fn(), stage: vi.fn() };
-  const multiRaft = fake<MultiRaft>({
+  const multiRaft = stub<MultiRaft>({
     store,
     staging,
     replicas: () => replicas,

@@ -3,7 +3,8 @@ import { describe, expect, test, vi } from "vitest";
 import { sleep } from "#async/sleep";
 import type { Replica } from "../../../../cluster/multiraft/replica.ts";
 import { ImageExchange } from "../../../../cluster/repair/image-exchange.ts";
-import { errorWithCode, fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { errorWithCode, surroundings } from "../fakes.ts";
 import { fakePeers, fakeReplica, TRIO } from "./damaged-node.ts";
 
 const TIMEOUT = errorWithCode("CALL_TIMED_OUT");
@@ -30,7 +31,7 @@ function start(sources = [2, 3]) {
   const images = new ImageExchange({
     ...options,
     transport,
-    multiRaft: fake(multiRaft),
+    multiRaft: stub(multiRaft),
     sourcesOf,
   });
   const asked = () => peers.answer.mock.calls.map(([node]) => node);
@@ -38,7 +39,7 @@ function start(sources = [2, 3]) {
     peers.answer.mockImplementation(() => sleep(world, 200).then(() => Promise.reject(error)));
   failWith(REFUSAL);
   const receive = (index?: number) =>
-    images.receive(fake({ group: 2, message: { snapshot: index && { index } }, chunks: "rows" }));
+    images.receive(stub({ group: 2, message: { snapshot: index && { index } }, chunks: "rows" }));
   const request = (change = {}, from = 3) =>
     peers.ask("cluster.send-image", { group: 2, replicaId: 1, indexMin: 7, ...change }, from);
   return {
@@ -47,7 +48,7 @@ function start(sources = [2, 3]) {
     peers,
     image,
     own,
-    replica: fake<Replica>(own),
+    replica: stub<Replica>(own),
     multiRaft,
     images,
     asked,
@@ -114,7 +115,7 @@ describe("a replica that waits for an image", () => {
     void images.fetch(replica);
     const received = receive(5);
 
-    void images.fetch(fake({ ...own }));
+    void images.fetch(stub({ ...own }));
     own.isStopped = true;
 
     await expect(world.settle(received)).rejects.toThrow("the replica does not run");

@@ -9,7 +9,7 @@ import {
   storedReplicasOf,
   writeNewStore,
 } from "../../../../cluster/repair/replace-store.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 import { DAMAGE, DAY_MS, type DamagedNode, damagedNode, Store, TRIO } from "./damaged-node.ts";
 
 const OLD = "db.damaged-5";
@@ -47,7 +47,7 @@ test.each([
   [3, true, {}, "partition 2 may have no other replica"],
 ])("the reason to keep a replica names the remedy (%#)", (group, isOnlyCopy, recovery, text) => {
   expect(
-    describeNeeded(fake({ group, isOnlyCopy }), fake({ recoverMetadata: recovery })),
+    describeNeeded(stub({ group, isOnlyCopy }), stub({ recoverMetadata: recovery })),
   ).toContain(text);
 });
 
@@ -138,7 +138,7 @@ test.each([
   ["between the renames", true, { [OLD]: "old", "db.new": "new" }, { db: "new", [OLD]: "old" }],
   ["after the renames", true, { [OLD]: "old", db: "new" }, { db: "new", [OLD]: "old" }],
 ])("a swap that a crash has cut off %s leaves one whole store", (_, isSwapping, before, after) => {
-  const folders = fake<Map<string, unknown>>(node.folders);
+  const folders = stub<Map<string, unknown>>(node.folders);
   folders.clear();
   for (const [name, store] of Object.entries(before)) folders.set(name, store);
   node.file.update({ isSwapping, replacements: [EARLIER, EARLIER, LAST] });

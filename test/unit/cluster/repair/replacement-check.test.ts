@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { ReplacementCheck } from "../../../../cluster/repair/replacement-check.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 import { damagedNode, TRIO } from "./damaged-node.ts";
 
 async function start(confState = TRIO) {
@@ -10,7 +10,7 @@ async function start(confState = TRIO) {
   const closing = new AbortController();
   const check = new ReplacementCheck({
     ...node,
-    images: fake({ findSource }),
+    images: stub({ findSource }),
     signal: closing.signal,
   });
   const look = async () => [await check.findObstacle(), check.coveredGroups];

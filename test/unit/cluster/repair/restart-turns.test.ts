@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import type { MultiRaft } from "../../../../cluster/multiraft/multi-raft.ts";
 import { RestartTurns, sharesPartition } from "../../../../cluster/repair/restart-turns.ts";
-import { errorWithCode, fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { errorWithCode, surroundings } from "../fakes.ts";
 import { fakePeers, fakeReplica, TRIO } from "./damaged-node.ts";
 
 /** Node 1 shares the metadata with node 9, and a partition with `voters`. */
@@ -10,7 +11,7 @@ function start(voters = [1, 2, 3], phase: "idle" | "due" | "repairing" = "idle")
   const { peers, transport } = fakePeers();
   const replica = fakeReplica(1, { ...TRIO, voters });
   const replicas = () => [fakeReplica(0, { ...TRIO, voters: [1, 9] }), replica];
-  const multiRaft = fake<MultiRaft>({ replicas, isAlive: peers.isAlive });
+  const multiRaft = stub<MultiRaft>({ replicas, isAlive: peers.isAlive });
   const turns = new RestartTurns(transport, options.clock, () => phase);
   return { world, peers, replica, multiRaft, turns };
 }

@@ -4,7 +4,8 @@ import { sleep } from "#async/sleep";
 import type { EngineFactory } from "../../../../cluster/cluster-options.ts";
 import type { RepairRecord } from "../../../../cluster/repair/repair-record.ts";
 import { StoreRepair } from "../../../../cluster/repair/store-repair.ts";
-import { countLeftTimers, fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { countLeftTimers } from "../fakes.ts";
 import { DAMAGE, DAY_MS, type DamagedNode, damagedNode, TRIO } from "./damaged-node.ts";
 
 const OTHER = new Error("Too many open files");
@@ -27,7 +28,7 @@ async function open(record?: Partial<RepairRecord>, openError?: Error) {
   const handOver = vi.fn(async () => undefined);
   const replicas = [1, 5].map((nodeId) => ({ nodeId, replicaId: nodeId }));
   const placement = { partitions: [{ partitionId: 1, replicas }] };
-  const attach = () => repair.attach({ ...node, handOver, documents: fake({ placement }) });
+  const attach = () => repair.attach({ ...node, handOver, documents: stub({ placement }) });
   const damage = (error = DAMAGE) => factory.mock.lastCall?.[1].onDamage(error);
   return { repair, engine, handOver, attach, damage };
 }
@@ -325,7 +326,7 @@ describe("a replica", () => {
     node.staging.find.mockReturnValue(staged);
     const { repair } = await start({ lost });
 
-    repair.startReplica(fake(replica), fake({ appliedIndex }));
+    repair.startReplica(stub(replica), stub({ appliedIndex }));
 
     expect(repair.correctStatus(2, RUNS)).toEqual({ isStopped: !starts, isRestoring: false });
     replica.isStopped = true;
@@ -342,7 +343,7 @@ describe("a replica", () => {
       inner.onSnapshot.mock.lastCall?.[0]({ group: 0, message: { to, snapshot: { index: 2 } } });
     arrive(0);
     attach();
-    repair.startReplica(fake(node.replicas[0]), fake({ appliedIndex: 0 }));
+    repair.startReplica(stub(node.replicas[0]), stub({ appliedIndex: 0 }));
     await node.world.runFor(1_000);
 
     arrive(1);
@@ -350,7 +351,7 @@ describe("a replica", () => {
     arrive(0);
     expect(repair.correctStatus(0, RUNS)).toEqual({ isStopped: true, isRestoring: true });
     await node.world.runFor(1_000);
-    await diverted.sendSnapshot(fake({}), fake({}));
+    await diverted.sendSnapshot(stub({}), stub({}));
 
     expect(node.peers.answer.mock.calls.map(([nodeId]) => nodeId)).toEqual([2, 3]);
     expect(node.replicas[0].start).toHaveBeenCalledOnce();

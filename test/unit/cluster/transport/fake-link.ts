@@ -9,7 +9,8 @@ import {
   DEFAULT_TRANSPORT_SETTINGS,
   type SharedLinkDependencies,
 } from "../../../../cluster/transport/link-environment.ts";
-import { fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { surroundings } from "../fakes.ts";
 
 export const ADDRESS = "n2.invalid:5122";
 
@@ -59,14 +60,14 @@ export function fakeLink(more: object = {}) {
   class Client extends Dial {
     readonly number = dials.push(this);
   }
-  const grpc = fake<GrpcModule>({
+  const grpc = stub<GrpcModule>({
     Client,
     Metadata: Map,
     ChannelCredentials: Object,
     CallCredentials: { createEmpty() {} },
   });
   const lookUp = vi.fn(async () => [{ address: "127.0.0.1", family: 4 }]);
-  const environment = fake<SharedLinkDependencies>({
+  const environment = stub<SharedLinkDependencies>({
     ...options,
     settings: DEFAULT_TRANSPORT_SETTINGS,
     hosts: new HostAddresses(world, lookUp),

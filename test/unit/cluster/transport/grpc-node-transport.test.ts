@@ -2,7 +2,8 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { GrpcNodeTransport } from "#transport";
 import { Peer } from "../../../../cluster/transport/peer.ts";
-import { fake, surroundings } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { surroundings } from "../fakes.ts";
 import { identityOf } from "./fake-link.ts";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -14,7 +15,7 @@ function start() {
     ...options,
     scheduler,
     identity: identityOf(1),
-    vitals: fake({ notePause }),
+    vitals: stub({ notePause }),
   });
   for (const nodeId of [2, 3, 4]) transport.setPeer(nodeId, { address: "", generation: 1 });
   const call = (nodeId: number) =>

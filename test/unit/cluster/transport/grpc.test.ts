@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { dialNodeStream, splitAddress } from "../../../../cluster/transport/grpc.ts";
 import { createHello } from "../../../../cluster/transport/hello.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 import { ADDRESS, fakeLink, identityOf } from "./fake-link.ts";
 
 function start(address = ADDRESS, protect?: (socket: object) => object) {
@@ -13,7 +13,7 @@ function start(address = ADDRESS, protect?: (socket: object) => object) {
       address,
       purpose: "calls",
       hello: createHello(identityOf(1), 0),
-      security: fake({ protect: () => protect }),
+      security: stub({ protect: () => protect }),
       hosts: link.environment.hosts,
     },
     events,

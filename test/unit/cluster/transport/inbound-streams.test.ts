@@ -11,7 +11,8 @@ import {
   decodeSnapshotFrame,
   encodeSnapshotFrame,
 } from "../../../../cluster/transport/snapshot-codec.ts";
-import { countLeftTimers, fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { countLeftTimers } from "../fakes.ts";
 import { fakeLink, identityOf } from "./fake-link.ts";
 
 /** The handler waits for `busyMs` before it reads. */
@@ -29,9 +30,9 @@ async function start(busyMs = 0) {
     for await (const _ of chunks);
   };
   const streams = new InboundStreams(
-    fake({ environment, admit: () => peer, snapshotHandler: () => handler }),
+    stub({ environment, admit: () => peer, snapshotHandler: () => handler }),
   );
-  streams.take("snapshot", fake({ hello: createHello(identityOf(2), 1), accept }));
+  streams.take("snapshot", stub({ hello: createHello(identityOf(2), 1), accept }));
   const events = accept.mock.lastCall?.[1] as IncomingStreamEvents;
   events.onMessage(
     encodeSnapshotFrame({ kind: "header", group: 1, message: createMessage("snapshot", 1) }),

@@ -6,7 +6,7 @@ import { sinkOfParts } from "../../../../cluster/transport/frame-queue.ts";
 import type { Parts } from "../../../../cluster/transport/message-parts.ts";
 import { PeerOutput } from "../../../../cluster/transport/peer-output.ts";
 import { readRaftBatch } from "../../../../cluster/transport/raft-codec.ts";
-import { fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
 import { fakeLink } from "./fake-link.ts";
 
 const PIECE_BYTES = 256 * 1024;
@@ -21,7 +21,7 @@ function start() {
     readRaftBatch(Buffer.concat(parts), read);
     onWritten();
   });
-  output.attach({ raft: fake(raft), calls: undefined });
+  output.attach({ raft: stub(raft), calls: undefined });
   return { world, output, written, read };
 }
 
@@ -67,7 +67,7 @@ test.each([
   await world.runFor(0);
 
   expect(read.requests.mock.calls.map(([, isLast]) => isLast)).toEqual(areLast);
-  readCallBatch(Buffer.concat(read.requests.mock.calls.map(([piece]) => piece)), fake({ request }));
+  readCallBatch(Buffer.concat(read.requests.mock.calls.map(([piece]) => piece)), stub({ request }));
   expect(payload.equals(request.mock.lastCall?.at(-1))).toBe(true);
   expect(written.flat().some(({ buffer }) => buffer === payload.buffer)).toBe(bytes > 5);
   expect([read.message.mock.calls.length, output.calls.queuedBytes]).toEqual([1, 0]);
@@ -89,7 +89,7 @@ test("the stream takes one batch of responses at a time, of 256 KiB at most", as
 test("a reply in parts is read like any other", () => {
   const reply = vi.fn();
 
-  readCallBatch(Buffer.concat(callReplyParts(9, Buffer.from("ok"))), fake({ reply }));
+  readCallBatch(Buffer.concat(callReplyParts(9, Buffer.from("ok"))), stub({ reply }));
 
   expect(reply.mock.calls.map(([id, bytes]) => `${id} ${Buffer.from(bytes)}`)).toEqual(["9 ok"]);
 });

@@ -15,7 +15,8 @@ import {
   writePing,
 } from "../../../../cluster/transport/raft-codec.ts";
 import { acceptRaftStream } from "../../../../cluster/transport/raft-stream.ts";
-import { countLeftTimers, fake } from "../fakes.ts";
+import { stub } from "../../stub.ts";
+import { countLeftTimers } from "../fakes.ts";
 import { ADDRESS, fakeLink, identityOf } from "./fake-link.ts";
 
 const PING = {
@@ -55,11 +56,11 @@ function create(greetingMs = 0) {
   const protect = () => () => {
     const [near, far] = duplexPair();
     far.once("data", (first) =>
-      acceptRaftStream(far.pause(), first, fake({ take }), environment.clock),
+      acceptRaftStream(far.pause(), first, stub({ take }), environment.clock),
     );
     return near;
   };
-  const peer = new Peer({ ...environment, security: fake({ protect }) }, 2, {
+  const peer = new Peer({ ...environment, security: stub({ protect }) }, 2, {
     address: ADDRESS,
     generation: 1,
   });
@@ -133,7 +134,7 @@ describe("a dial", () => {
   test("warns if another node answers", async () => {
     const { world, logged, peer, greet } = create();
     greet.mockImplementation(
-      (stream) => void stream.accept(createHello(identityOf(3), 1), fake({})),
+      (stream) => void stream.accept(createHello(identityOf(3), 1), stub({})),
     );
 
     peer.start();

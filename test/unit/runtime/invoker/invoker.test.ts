@@ -7,11 +7,12 @@ import type {
   InvokerOptions,
   RetrySource,
 } from "#runtime/invoker/index";
+import { stub } from "../../stub.ts";
 import { DEPLOYMENT, FakeNode, OBJECT, SERVICE } from "./fake-node.ts";
 import { awaiting, error, run, sleep, suspension } from "./messages.ts";
 import { kindsOf } from "./observations.ts";
 import { answer } from "./outage.ts";
-import { GRANT, ID, OTHER_ID, stub } from "./parts.ts";
+import { GRANT, ID, OTHER_ID } from "./parts.ts";
 
 const OTHER_HOST = stub<InvokerHost>({ partitionId: 1 });
 const LONG_DELAY = error({ code: 500, message: "later", nextRetryDelay: 5_000 });

@@ -2,6 +2,7 @@
 import type { InvocationId, LimitGrant } from "#core/model/index";
 import { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import { Deadlines } from "#runtime/invoker/deadlines";
+import { stub } from "../../stub.ts";
 import { DEPLOYMENT, FakeNode, SERVICE } from "./fake-node.ts";
 
 /** A part of a type, at every depth. */
@@ -18,11 +19,6 @@ export const GRANT: LimitGrant = {
   owesReport: false,
   backOffOn: [],
 };
-
-/** Passes the fields that a module reads for the whole object. */
-export function stub<T>(fields: NoInfer<Some<T>>): T {
-  return fields as T;
-}
 
 /** Returns an invocation of `SERVICE` in partition 0, which has last run on `DEPLOYMENT`. */
 export function activeWith(fields: Some<ActiveInvocation> = {}): ActiveInvocation {

@@ -109,8 +109,11 @@ test("a grant has at most 2,000 bytes", async () => {
 test.each([
   ["not found", { userTokens: undefined }],
   ["this port is open", { authorizer: undefined }],
-  ["finish-upgrade", { userTokens: { isAllowed: () => false } }],
-  ["signing keys", { userTokens: { isAllowed: () => true, keys: { sign: () => undefined } } }],
+  ["finish-upgrade", { userTokens: { isAllowed: (): boolean => false } }],
+  [
+    "signing keys",
+    { userTokens: { isAllowed: (): boolean => true, keys: { sign: () => undefined } } },
+  ],
 ])("a node that cannot sign says %j", async (text, environment) => {
   expect((await ask({}, {}, environment)).answer.message).toContain(text);
 });

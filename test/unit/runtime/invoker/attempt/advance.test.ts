@@ -6,8 +6,8 @@ import {
   type AttemptInputEvent,
   createAttempt,
 } from "#runtime/invoker/attempt/attempt";
+import { stub } from "../../../stub.ts";
 import { entryOf } from "../fake-node.ts";
-import { stub } from "../parts.ts";
 
 const CANCEL = Uint8Array.of(0x10, CANCEL_SIGNAL, 0x22, 0);
 const HEADER_BYTES = 8;

@@ -4,7 +4,8 @@ import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import { planTrial } from "#runtime/invoker/culprits/plan-trial";
 import type { FailedAttempt } from "#runtime/invoker/retries/after-failure";
 import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
-import { activeWith, fakeTime, NOW_MS, type Some, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { activeWith, fakeTime, NOW_MS, type Some } from "../parts.ts";
 
 type Given = Some<ActiveInvocation & FailedAttempt> & { usesBudget?: boolean; delayMs?: number };
 const policy = (fields: object) => ({ retryPolicy: { ...DEFAULT_RETRY_POLICY, ...fields } });

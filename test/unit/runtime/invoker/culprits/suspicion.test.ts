@@ -7,7 +7,7 @@ import {
   type LostAttempt,
   weighLoss,
 } from "#runtime/invoker/culprits/suspicion";
-import { stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
 
 type Given = Partial<LostAttempt & Incident & Suspicion["series"] & Pick<Suspicion, "losses">>;
 

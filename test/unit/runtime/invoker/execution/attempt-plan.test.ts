@@ -2,9 +2,10 @@ import { expect, test, vi } from "vitest";
 import { COMMAND_TYPES, NOTIFICATION_TYPES } from "#core/model/index";
 import { attemptContextOf } from "#runtime/invoker/execution/attempt-plan";
 import type { AttemptInput } from "#runtime/invoker/index";
+import { stub } from "../../../stub.ts";
 import { DEPLOYMENT, entryOf, FakeNode } from "../fake-node.ts";
 import { call, sleep } from "../messages.ts";
-import { ID, type Some, stub } from "../parts.ts";
+import { ID, type Some } from "../parts.ts";
 
 const [CALL, RESULT] = [{ type: COMMAND_TYPES.call }, { type: NOTIFICATION_TYPES.call }];
 

@@ -2,7 +2,8 @@ import { setImmediate as turn } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
 import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import { AttemptStarter } from "#runtime/invoker/execution/attempt-starter";
-import { activeWith, fakeTime, type Some, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { activeWith, fakeTime, type Some } from "../parts.ts";
 
 test.each<[Some<ActiveInvocation>, Some<ActiveInvocation>, boolean[]]>([
   [{}, {}, [true]],

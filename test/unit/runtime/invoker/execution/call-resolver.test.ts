@@ -10,8 +10,8 @@ import {
 } from "#core/model/index";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { CallResolver } from "#runtime/invoker/execution/call-resolver";
+import { stub } from "../../../stub.ts";
 import { FakeSchema, OBJECT, SERVICE, WORKFLOW } from "../fake-node.ts";
-import { stub } from "../parts.ts";
 
 const PLAIN: CallRequest = {
   service: "Svc",

@@ -3,8 +3,9 @@ import { expect, test, vi } from "vitest";
 import { serviceInstanceKeyOf } from "#core/model/index";
 import { AbandonedAttempts } from "#runtime/invoker/execution/abandoned-attempts";
 import { CarriedStreams, type WorkElsewhere } from "#runtime/invoker/execution/carried-streams";
+import { stub } from "../../../stub.ts";
 import { OBJECT, SERVICE, WORKFLOW } from "../fake-node.ts";
-import { activeWith, fakeTime, ID, OTHER_ID, stub } from "../parts.ts";
+import { activeWith, fakeTime, ID, OTHER_ID } from "../parts.ts";
 
 const KEY = serviceInstanceKeyOf(OBJECT);
 const LOCKED: WorkElsewhere = { ids: [OTHER_ID], locks: [[KEY, OTHER_ID]] };

@@ -4,8 +4,9 @@ import {
   AttemptRequestBuilder,
   type AttemptRequestInfo,
 } from "#runtime/invoker/execution/deployment-call";
+import { stub } from "../../../stub.ts";
 import { DEPLOYMENT, FakeSchema, SERVICE } from "../fake-node.ts";
-import { ID, type Some, stub } from "../parts.ts";
+import { ID, type Some } from "../parts.ts";
 
 const HEARTBEAT = "stet-heartbeat: for dp_1a";
 

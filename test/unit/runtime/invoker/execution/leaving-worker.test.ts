@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { LeavingWorker } from "#runtime/invoker/execution/leaving-worker";
-import { fakeTime, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { fakeTime } from "../parts.ts";
 
 test.each([
   { ageMs: 999, replayMs: 0, isInStep: false, atOnce: 0, asked: ["ask 1"] },

@@ -9,7 +9,8 @@ import {
   observeRecovery,
 } from "#runtime/invoker/execution/observe-end";
 import type { AttemptResult } from "#runtime/invoker/index";
-import { activeWith, type Some, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { activeWith, type Some } from "../parts.ts";
 
 const ERROR = attemptFailureOf("RT0007", "broken");
 const LOST = { documentedCode: "RT0010" };

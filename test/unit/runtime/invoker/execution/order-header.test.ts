@@ -6,8 +6,9 @@ import {
   longWithOrderHeader,
 } from "#runtime/invoker/execution/order-header";
 import type { AttemptInput } from "#runtime/invoker/index";
+import { stub } from "../../../stub.ts";
 import { entryOf, message } from "../fake-node.ts";
-import { type Some, stub } from "../parts.ts";
+import type { Some } from "../parts.ts";
 
 const inputOf = (headers: Header[], payload = Buffer.from("{}")) =>
   entryOf(COMMAND_TYPES.input, encodeInput(headers, payload), 0);

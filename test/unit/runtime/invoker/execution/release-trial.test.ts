@@ -1,7 +1,8 @@
 import { expect, test, vi } from "vitest";
 import { assignReleaseSide } from "#runtime/invoker/execution/release-trial";
+import { stub } from "../../../stub.ts";
 import { DEPLOYMENT, OTHER_DEPLOYMENT, SERVICE } from "../fake-node.ts";
-import { activeWith, stub } from "../parts.ts";
+import { activeWith } from "../parts.ts";
 
 test.each([
   [{ attemptCount: 1 }, 1, { isFirst: true, isRetry: false }],

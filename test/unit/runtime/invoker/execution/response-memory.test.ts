@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MemoryBudget } from "#runtime/invoker/execution/memory-budget";
 import { ResponseMemory } from "#runtime/invoker/execution/response-memory";
-import { stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
 
 const LARGE = 1024 * 1024;
 

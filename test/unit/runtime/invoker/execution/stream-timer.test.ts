@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import type { Attempt } from "#runtime/invoker/attempt/attempt";
 import { StreamTimer } from "#runtime/invoker/execution/stream-timer";
-import { fakeTime, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { fakeTime } from "../parts.ts";
 
 function start() {
   const time = fakeTime();

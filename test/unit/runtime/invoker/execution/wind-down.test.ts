@@ -2,8 +2,9 @@ import { expect, test, vi } from "vitest";
 import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import type { AttemptStream } from "#runtime/invoker/execution/attempt-stream";
 import { type AwaitPeers, WindDown } from "#runtime/invoker/execution/wind-down";
+import { stub } from "../../../stub.ts";
 import { OBJECT } from "../fake-node.ts";
-import { activeWith, fakeTime, ID, MONOTONIC_MS, OTHER_ID, type Some, stub } from "../parts.ts";
+import { activeWith, fakeTime, ID, MONOTONIC_MS, OTHER_ID, type Some } from "../parts.ts";
 
 const IN_STEP = { isInStep: true };
 

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { type AttemptEvent, failureOf } from "#core/model/index";
 import { InvocationLimits } from "#runtime/invoker/limits/invocation-limits";
-import { activeWith, GRANT, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { activeWith, GRANT } from "../parts.ts";
 
 test("a step's back-off error speaks for others only if it is the first since a success", () => {
   const limits = new InvocationLimits(activeWith(), stub({}));

@@ -4,9 +4,10 @@ import { expect, test, vi } from "vitest";
 import type { InvocationId } from "#core/model/index";
 import type { InvocationHandover } from "#runtime/invoker/index";
 import { StoredQueues } from "#runtime/invoker/queues/stored-queues";
+import { stub } from "../../../stub.ts";
 import { DEPLOYMENT, FakeNode, OBJECT, SERVICE } from "../fake-node.ts";
 import { answer, Outage } from "../outage.ts";
-import { activeWith, fakeTime, GRANT, ID, stub } from "../parts.ts";
+import { activeWith, fakeTime, GRANT, ID } from "../parts.ts";
 
 /** One invocation runs, four wait in memory, and two in the store. */
 function overfill() {

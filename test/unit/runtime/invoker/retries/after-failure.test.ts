@@ -9,7 +9,8 @@ import {
   lateRetryReportOf,
 } from "#runtime/invoker/retries/after-failure";
 import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
-import { activeWith, fakeTime, GRANT, NOW_MS, type Some, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { activeWith, fakeTime, GRANT, NOW_MS, type Some } from "../parts.ts";
 
 interface Given extends Some<ActiveInvocation> {
   elsewhere?: "yes" | "maybe" | "no";

@@ -7,7 +7,8 @@ import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
 import type { AttemptStream } from "#runtime/invoker/execution/attempt-stream";
 import { examineFailure } from "#runtime/invoker/retries/examine-failure";
 import type { ResolvedDeployment } from "#runtime/schema/index";
-import { activeWith, fakeTime, MONOTONIC_MS, NOW_MS, type Some, stub } from "../parts.ts";
+import { stub } from "../../../stub.ts";
+import { activeWith, fakeTime, MONOTONIC_MS, NOW_MS, type Some } from "../parts.ts";
 
 type Flag = "isLimited" | "isCarried" | "isProxyDown" | "isCrash" | "isRemoved";
 type Given = Some<

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { HandlerSuccesses } from "#runtime/invoker/retries/handler-successes";
+import { stub } from "../../../stub.ts";
 import { SERVICE } from "../fake-node.ts";
-import { activeWith, stub } from "../parts.ts";
+import { activeWith } from "../parts.ts";
 
 test("a success shows a repair once, and only of failures that began after the one before", () => {
   const successes = new HandlerSuccesses();

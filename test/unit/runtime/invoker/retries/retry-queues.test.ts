@@ -4,8 +4,9 @@ import { parseRetryRange } from "#core/model/index";
 import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import type { RetrySource } from "#runtime/invoker/index";
 import { RetryQueues } from "#runtime/invoker/retries/retry-queues";
+import { stub } from "../../../stub.ts";
 import { DEPLOYMENT, OBJECT, OTHER_DEPLOYMENT } from "../fake-node.ts";
-import { activeWith, fakeTime, MONOTONIC_MS, NOW_MS, type Some, stub } from "../parts.ts";
+import { activeWith, fakeTime, MONOTONIC_MS, NOW_MS, type Some } from "../parts.ts";
 
 const DOWN = { skipped: {} };
 const ELSEWHERE = { lastDeploymentId: OTHER_DEPLOYMENT };

@@ -7,8 +7,9 @@ import {
   restoreRetry,
   storedRetryOf,
 } from "#runtime/invoker/retries/stored-retry";
+import { stub } from "../../../stub.ts";
 import { OTHER_DEPLOYMENT } from "../fake-node.ts";
-import { activeWith, GRANT, stub } from "../parts.ts";
+import { activeWith, GRANT } from "../parts.ts";
 
 const RETRY: StoredRetry = {
   attemptCount: 5,
