@@ -22,6 +22,8 @@ type Item = { readonly begun: BegunAuditedChange } | { readonly entry: AuditEntr
 
 interface Queued {
   readonly item: Item;
+  /** The monotonic time from which the item is late. */
+  readonly dueAtMs: number;
   readonly settle: () => void;
 }
 
@@ -61,7 +63,8 @@ export class AuditQueue {
       return;
     }
     const { promise, resolve } = Promise.withResolvers<void>();
-    this.#queue.push({ item, settle: resolve });
+    const dueAtMs = this.#options.clock.monotonicMs() + WAIT_TIMEOUT_MS;
+    this.#queue.push({ item, dueAtMs, settle: resolve });
     this.#sending ??= this.#send();
     if (!this.#isBehind && (await this.#isSoon(promise))) return;
     this.#isBehind = true;
@@ -89,10 +92,18 @@ export class AuditQueue {
       if (this.#isClosed) return;
       this.#queue = this.#queue.slice(taken.length);
       for (const { settle } of taken) settle();
+      if (this.#isBehind) this.#checkCaughtUp();
     }
     this.#sending = undefined;
-    if (this.#isBehind) this.#options.conditions.clear("AUDIT_LATE");
+  }
+
+  /** The log has caught up when no queued item is late. A busy node's queue is never empty. */
+  #checkCaughtUp(): void {
+    const { clock, conditions } = this.#options;
+    const [oldest] = this.#queue;
+    if (oldest !== undefined && oldest.dueAtMs <= clock.monotonicMs()) return;
     this.#isBehind = false;
+    conditions.clear("AUDIT_LATE");
   }
 
   /**

@@ -1,0 +1,75 @@
+// Method: the queue and the real conditions under virtual time, while a request comes every 10 ms.
+import { expect, test } from "vitest";
+import { sleep } from "#async/sleep";
+import { ConditionRegistry } from "#platform/telemetry/condition-registry";
+import { AuditQueue } from "#security/audit/audit-queue";
+import { SimWorld } from "../../../simulation/sim-world.ts";
+import { FakeLogger } from "../../api/ingress/support.ts";
+
+/** A write takes longer than the pause between two requests, so the queue is never empty. */
+function startTraffic(pauseMs: number, writeMs = 25) {
+  const world = new SimWorld(1);
+  const { clock, scheduler } = world.process();
+  const logger = new FakeLogger();
+  const conditions = new ConditionRegistry({ clock, scheduler, logger });
+  const stored = new Set<string>();
+  const queue = new AuditQueue({
+    clock,
+    scheduler,
+    logger,
+    conditions,
+    nodeId: 1,
+    run: "run",
+    retentionMs: 1_000_000,
+    bytesMax: 1_000_000,
+    async submit({ entries }) {
+      await sleep(scheduler, Math.max(writeMs, pauseMs - world.nowMs));
+      for (const { text } of entries) stored.add(text);
+    },
+  });
+  const add = (text: string) => queue.add({ entry: { begunId: undefined, text } });
+  const codes = () => conditions.list().map(({ code }) => code);
+  const seen = new Set<string>();
+  const request = (): void => {
+    void add(`${world.nowMs}`);
+    for (const code of codes()) seen.add(code);
+    world.after(10, request);
+  };
+  request();
+  return { world, stored, add, codes, seen };
+}
+
+test("a leader's move of three seconds raises no alarm, although requests keep coming", async () => {
+  const { world, seen } = startTraffic(3_000);
+
+  await world.runFor(20_000);
+
+  expect([...seen]).toEqual([]);
+});
+
+test("a request waits for its entry again once the log has caught up", async () => {
+  const { world, stored, add } = startTraffic(3_000);
+  await world.runFor(4_000);
+
+  const wasStored = await world.settle(add("kill").then(() => stored.has("kill")));
+
+  expect(wasStored).toBe(true);
+});
+
+test("the alarm of a long outage ends with it, although requests keep coming", async () => {
+  const { world, codes } = startTraffic(10_000);
+  await world.runFor(9_000);
+  const during = codes();
+
+  await world.runFor(2_000);
+
+  expect([during, codes()]).toEqual([["AUDIT_LATE"], []]);
+});
+
+test("a log that takes entries more slowly than they come raises the alarm", async () => {
+  const { world, codes } = startTraffic(0, 1_500);
+
+  await world.runFor(20_000);
+
+  expect(codes()).toEqual(["AUDIT_LATE"]);
+});
