@@ -3,7 +3,12 @@ import type { Logger } from "#base/logger";
 import { delayAlignedToSecondMs } from "#base/next-second";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
-import { type LeaderGroupView, nextMembershipStep, removesVoter } from "./group-change.ts";
+import {
+  type LeaderGroupView,
+  type MembershipChangeStep,
+  nextMembershipStep,
+  removesVoter,
+} from "./group-change.ts";
 
 export interface TargetMembership {
   readonly voters: readonly number[];
@@ -47,6 +52,8 @@ interface GroupProgress {
   readonly settledVersion: string | undefined;
   readonly requested: { readonly members: string; readonly atMs: number } | undefined;
 }
+
+type ChangeStep = Extract<MembershipChangeStep, { readonly kind: "change" }>;
 
 const BUSY_MS = 100;
 /**
@@ -135,9 +142,33 @@ export class RaftGroupController {
       void this.#transfer(replica, step.replicaId);
       return true;
     }
-    this.#options.logger.info("Changing Raft group membership", { group, step });
-    replica.proposeConfChange(step.change);
+    const partner = removesVoter(step, view) ? onlyPartnerOf(target, view) : undefined;
+    if (partner === undefined) this.#propose(replica, step);
+    else void this.#shrinkToPair(replica, step, partner, target.version);
     return true;
+  }
+
+  #propose(replica: Replica, step: ChangeStep): void {
+    this.#options.logger.info("Changing Raft group membership", { group: replica.group, step });
+    replica.proposeConfChange(step.change);
+  }
+
+  /**
+   * Shrinks a group to two voters, once the other one has responded. Two voters need each other,
+   * and a machine that has lost its power still counts as alive for a moment. Without a response,
+   * `#reconcile` repeats the step.
+   */
+  async #shrinkToPair(
+    replica: Replica,
+    step: ChangeStep,
+    partner: number,
+    version: string,
+  ): Promise<void> {
+    const { group, term } = replica;
+    const nodeId = replica.nodeOf(partner);
+    if (nodeId === undefined || !(await this.#options.mayLead(group, nodeId))) return;
+    if (this.#isClosed || replica.isStopped || replica.term !== term) return;
+    if (this.#options.targetOf(replica.status())?.version === version) this.#propose(replica, step);
   }
 
   /**
@@ -177,4 +208,10 @@ export class RaftGroupController {
       }),
     };
   }
+}
+
+/** Returns the present voter that stays beside the leader, if the target has only two voters. */
+function onlyPartnerOf({ voters }: TargetMembership, view: LeaderGroupView): number | undefined {
+  if (voters.length !== 2) return undefined;
+  return voters.find((id) => id !== view.ownReplica && view.voters.includes(id));
 }

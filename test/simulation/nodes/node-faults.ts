@@ -52,8 +52,8 @@ const KINDS = [
 export type FaultKind = (typeof KINDS)[number];
 
 const CLOCK_SKEW_MS = 5_000;
-/** Nodes that hold replicas from which one of three copies can be lost. */
-const LOSS_NODES_MIN = 3;
+/** A disk may be lost only while this many machines keep their replicas. */
+const LOSS_MACHINES_MIN = 3;
 /** Milliseconds after which a process ends whose logs were cut, at most. */
 const CRASH_AFTER_CUT_MS = 300;
 const DISK_LATENCIES = [
@@ -332,7 +332,7 @@ export class NodeFaults {
     if (!all.every(({ host }) => host !== undefined)) return false;
     // Groups shrink to two voters when a node is drained and none can take over. Both are needed.
     const staying = all.filter(({ nodeId }) => !this.drained.has(nodeId));
-    if (staying.length < LOSS_NODES_MIN) return false;
+    if (new Set(staying.map(({ firstName }) => firstName)).size < LOSS_MACHINES_MIN) return false;
     const led = all.flatMap(({ cluster }) => cluster?.groups() ?? []);
     return groups.every(({ group }) => {
       const leaders = led.filter((status) => status.group === group && status.role === "leader");
