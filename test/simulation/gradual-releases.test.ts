@@ -4,7 +4,7 @@ import type { BackupStatus } from "#core/api-types/backups";
 import type { ReleaseReply } from "#core/api-types/releases";
 import type { Feature } from "./product/feature.ts";
 import { GROUP_FEATURES } from "./product/features/groups.ts";
-import { ENDINGS, expectSidesKept, NEW_URI } from "./product/features/release-scenes.ts";
+import { ENDINGS, expectSidesKept, isNewPath, NEW_URI } from "./product/features/release-scenes.ts";
 import { RELEASE_FEATURES } from "./product/features/releases.ts";
 import { Plan } from "./product/plan.ts";
 import { Run } from "./product/run.ts";
@@ -47,6 +47,41 @@ test.for([
   await ENDINGS[ending](run, id);
 
   expect((await describe()).state).toBe("rolled-back");
+});
+
+test("a failing singleton is the reason, although earlier calls are stuck on its side", async () => {
+  let stuckCount = 0;
+  let oldCount = 0;
+  const earlier: Feature = {
+    name: "earlier calls",
+    prepare: (plan) => plan.addHandler("Checkout", "earlier"),
+    handlers: () => ({
+      async "Checkout/earlier"(attempt) {
+        if (isNewPath(attempt.path)) {
+          stuckCount++;
+          attempt.fail();
+        }
+        const target = { service: "Pricing", handler: "load" };
+        for (let sent = 0; sent < 30; sent++) await attempt.send(target, null);
+        oldCount++;
+      },
+    }),
+  };
+  const { run, id, describe } = await startRelease({ percent: 50 }, [earlier]);
+  const untilSecond = (second: number) =>
+    run.settle(run.pause(60_000 - ((run.world.wallMs - second * 1_000) % 60_000)));
+  // The new side's last successes stop being recent ten seconds after the failures begin.
+  await untilSecond(52);
+  await expectSidesKept(run, async () => {});
+  await untilSecond(50);
+  while (stuckCount < 5 || oldCount === 0) {
+    await run.settle(run.ask("ingress", "POST /restate/send/Checkout/earlier", { json: null }));
+    await run.settle(run.pause(50));
+  }
+
+  await ENDINGS["a failing singleton"](run, id);
+
+  expect((await describe()).history.at(-1)?.reason).toContain("holds up all other calls");
 });
 
 test("one bad input to a singleton that the next call replaces ends no release", async () => {
