@@ -333,6 +333,8 @@ async def main() -> None:
             await apps[scope["path"].split("/")[1]](scope, receive, send)
 
     config = Config()
+    # After a stall of seconds, Hypercorn would close an idle connection that has an unread request.
+    config.keep_alive_timeout = 3_600
     config.bind = [f"127.0.0.1:{PORT}"]
     server = asyncio.create_task(serve(route, config))
     answers = asyncio.StreamReader()

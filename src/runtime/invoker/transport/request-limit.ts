@@ -12,6 +12,10 @@ import { TransportError } from "./transport.ts";
 /** This is below Hypercorn's default of 1,000. */
 const HYPERCORN_REQUESTS_MAX = 900;
 
+export function namesHypercorn(serverHeader: string | undefined): boolean {
+  return serverHeader?.startsWith("hypercorn") === true;
+}
+
 /** What is known about the limit of one deployment. All its connections share this. */
 export class RequestLimit {
   /** A connection that has started this many requests takes no more, and closes after the last. */
@@ -20,7 +24,7 @@ export class RequestLimit {
 
   /** Takes the `server` header of a connection's first response. */
   noteServer(server: string | undefined): void {
-    this.isHypercorn = server?.startsWith("hypercorn") === true;
+    this.isHypercorn = namesHypercorn(server);
     if (this.isHypercorn) this.requestsMax = Math.min(this.requestsMax, HYPERCORN_REQUESTS_MAX);
   }
 

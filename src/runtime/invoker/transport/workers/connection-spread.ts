@@ -12,6 +12,7 @@ import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { WORKER_HEADER } from "#core/service-protocol/index";
 import type { DeploymentTarget } from "../deployment-target.ts";
+import { namesHypercorn } from "../request-limit.ts";
 import type { ResponseHeaders, WorkerStatus } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { expiryOf } from "./connection-age.ts";
@@ -32,6 +33,11 @@ const BURST_WAIT_MS = 1_000;
 const STRAGGLER_WAIT_MS = 100;
 /** A pool looks for old idle connections once in their age, but at most this often. */
 const SHRINK_INTERVAL_MS_MIN = 500;
+/**
+ * Plain Hypercorn closes a connection after 5 s without calls. It sends no GOAWAY, so a request on
+ * its way would fail. The library's `serve`, which gives a name, keeps its connections.
+ */
+const HYPERCORN_IDLE_MS_MAX = 3_000;
 
 /** The state of one connection, as far as it matters for the choice of a worker. */
 export class Link {
@@ -40,6 +46,8 @@ export class Link {
   address: string | undefined;
   expiresAtMs = Number.POSITIVE_INFINITY;
   isUsed = false;
+  /** The start of the latest call, or before that the time at which the connection was ready. */
+  usedAtMs = 0;
   /** While this is set, the connection gets a call only if no other can. */
   isAskingName = false;
   /** Set if the connection could not be opened, or has lost calls. */
@@ -61,7 +69,8 @@ export class Link {
   }
 
   /** Counts a call as open, and returns the worker that has to count its end. */
-  begin(): Worker {
+  begin(nowMs: number): Worker {
+    this.usedAtMs = nowMs;
     this.isUsed = true;
     this.worker.begin();
     return this.worker;
@@ -95,6 +104,7 @@ export class ConnectionSpread {
   );
   /** The time of the latest failure to connect, until a connection succeeds. */
   #failedAtMs: number | undefined;
+  #isPlainHypercorn = false;
   #burstEndMs = 0;
   #tendedAtMs = 0;
   #shrinkTimer: ScheduledCall | undefined;
@@ -131,6 +141,7 @@ export class ConnectionSpread {
     link.worker = new Worker(this.#table.named(name, name, nowMs).counts, nowMs);
     this.#table.forgetDown(() => this.#addresses.printExpected());
     link.state = "ready";
+    link.usedAtMs = nowMs;
     link.expiresAtMs = expiryOf(this.#options, nowMs);
     this.#shrinkLater();
   }
@@ -138,6 +149,7 @@ export class ConnectionSpread {
   /** Takes the head of a response, and returns the worker that has sent it. */
   identify(link: Link, headers: ResponseHeaders): Worker {
     const name = headers.get(WORKER_HEADER);
+    this.#isPlainHypercorn = name === undefined && namesHypercorn(headers.get("server"));
     if (name !== undefined && name !== link.name) {
       link.name = name;
       link.worker = this.#table.named(name, link.worker.counts.address, performance.now());
@@ -164,7 +176,7 @@ export class ConnectionSpread {
   }
 
   /**
-   * Retires the connections that are too old, or whose address is gone.
+   * Retires the connections that are too old or about to be closed, or whose address is gone.
    * @param calls the calls that are open, or wait for a connection
    * @returns the number of connections to add
    */
@@ -173,7 +185,7 @@ export class ConnectionSpread {
     this.#addresses.refresh(nowMs);
     const links = [...this.#links];
     for (const link of links)
-      if (link.state === "ready" && this.#addresses.isGone(link.address)) link.retire();
+      if (link.state === "ready" && this.#isEnding(link, nowMs)) link.retire();
     const ready = links.filter(({ state }) => state === "ready");
     // The pool opens the first connection itself, and reports its failure.
     if (ready.length === 0) return 0;
@@ -222,6 +234,11 @@ export class ConnectionSpread {
 
   workers(): WorkerStatus[] {
     return this.#table.list(performance.now());
+  }
+
+  #isEnding({ address, worker, usedAtMs }: Link, nowMs: number): boolean {
+    const isIdle = worker.openCalls === 0 && nowMs - usedAtMs >= HYPERCORN_IDLE_MS_MAX;
+    return (this.#isPlainHypercorn && isIdle) || this.#addresses.isGone(address);
   }
 
   /** Without calls, nothing runs `tend`, so a timer closes all idle connections but one. */
