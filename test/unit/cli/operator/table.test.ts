@@ -137,7 +137,7 @@ test("a table that is too wide leaves out empty columns, and empty second lines"
 });
 
 test("in a pipe, a large value is not split into characters", () => {
-  const segment = vi.spyOn(Intl.Segmenter.prototype, "segment");
+  using segment = vi.spyOn(Intl.Segmenter.prototype, "segment");
   const large = "e\u0301".repeat(10_000);
 
   const text = renderTable(["VALUE", "N"], [[large, "1"]], Number.POSITIVE_INFINITY);
