@@ -1,5 +1,5 @@
 // Many pages with the same question cost what one costs.
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LongPollCache, type LongPollClient } from "#api/admin/views/live-responses";
 import type { InvocationId } from "#core/model/index";
 import { InvocationNotifier } from "#runtime/partition/changed-ids/invocation-notifier";
@@ -115,8 +115,11 @@ test("an answer that nobody has asked for lately is made again before it is give
 test("clients whose time is over together are told after one count", async () => {
   const { etag } = await live.answer(question, true);
   await live.next(question, clientOf(etag, 1));
+  const timeout = new AbortController();
+  using _timeout = vi.spyOn(AbortSignal, "timeout").mockReturnValue(timeout.signal);
   change();
-  const waiting = Array.from({ length: 10 }, () => live.next(question, clientOf(etag, 20)));
+  const waiting = Array.from({ length: 10 }, () => live.next(question, clientOf(etag)));
+  timeout.abort();
   expect(new Set(await Promise.all(waiting))).toEqual(new Set([undefined]));
   expect(madeCount).toBe(2);
 });
