@@ -3,6 +3,7 @@ import type { Context } from "@restatedev/restate-sdk";
 import { generateText } from "ai";
 import OpenAI from "openai";
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { advanceToNextMonth } from "#fixtures/next-month";
 import * as stet from "#libraries/handlers/index";
 import { type ProviderFailure, sorting } from "#libraries/handlers/provider-errors";
 import { TestServer } from "#libraries/testing/index";
@@ -107,6 +108,7 @@ describe("a step", () => {
   beforeAll(async () => {
     const services = [agent, manual.chat];
     server = await TestServer.start({ services, logger() {}, alwaysReplay: true });
+    await advanceToNextMonth(server);
     server.time.stop();
   });
   afterAll(() => server.stop());

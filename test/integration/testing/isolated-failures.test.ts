@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { advanceToNextMonth } from "#fixtures/next-month";
 import { TestServer } from "#libraries/testing/index";
 import { rowsOf } from "../replay/recording.ts";
 
@@ -87,6 +88,7 @@ beforeAll(async () => {
     "changing/*": { budgets: ["1000tokens/1mo"], permit_units: ["tokens"] },
   } as const;
   server = await TestServer.start({ services: [provider, trip], rules, logger: () => undefined });
+  await advanceToNextMonth(server);
 });
 afterAll(() => server.stop());
 

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { advanceToNextMonth } from "#fixtures/next-month";
 import * as stet from "#libraries/handlers/index";
 import { connect, follow } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
@@ -45,6 +46,7 @@ let server: TestServer;
 beforeAll(async () => {
   const services = [agent, plain, manual.chat, manual.shop, manual.reports, manual.support];
   server = await TestServer.start({ ...SERVICES, services });
+  await advanceToNextMonth(server);
 });
 afterAll(() => server.stop());
 

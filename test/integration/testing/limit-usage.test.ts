@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LimitUsage } from "#core/api-types/limit-usage";
 import type { StartPageOutlook } from "#core/api-types/overview";
 import type { InvocationView } from "#core/api-types/views";
+import { advanceToNextMonth } from "#fixtures/next-month";
 import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
@@ -61,6 +62,7 @@ beforeAll(async () => {
       busy: { back_off_on: ["429"] },
     },
   });
+  await advanceToNextMonth(server);
   server.time.stop();
 });
 afterAll(() => server.stop());

@@ -9,6 +9,7 @@ import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClusterOverview } from "#core/api-types/server";
 import { CONDITION_KINDS, type ConditionCode } from "#core/conditions/condition-table";
+import { advanceToNextMonth } from "#fixtures/next-month";
 import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
@@ -46,6 +47,7 @@ beforeAll(async () => {
       }),
     );
   server = await TestServer.start({ services: [jobs], logger: () => undefined, rules }, container);
+  await advanceToNextMonth(server);
   server.time.stop();
 });
 afterAll(async () => {
