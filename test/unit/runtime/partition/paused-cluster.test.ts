@@ -58,7 +58,7 @@ test("attempts begin with the release, and not with a change of leaders", async 
 
 test("what was to start meanwhile starts with the release", async () => {
   const later = idIn(0, "later");
-  await ask(1, later, send(later, "echo", Date.now() + 3_600_000));
+  await ask(1, later, send(later, "echo", cluster.nowMs() + 3_600_000));
   await pause();
   cluster.wallAheadMs = 2 * 3_600_000;
   await cluster.group(0).elect(1);
