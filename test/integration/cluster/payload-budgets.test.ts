@@ -22,7 +22,10 @@ const BUDGETS = {
 };
 const CHATS = 12;
 const DOCUMENTS = 3;
-/** A node may write its code cache or start a log segment meanwhile, so one good round counts. */
+/**
+ * One good round counts. A node that is busier than its peers forwards a document, which adds a
+ * sixth to `peers`. A node may also write its code cache or start a log segment meanwhile.
+ */
 const ROUNDS_MAX = 4;
 /** A node stores the rows of its last calls within this time. */
 const FLUSH_MS = 600;
