@@ -237,7 +237,9 @@ list.addWith("DS-2a", "an unparsable delay is refused", { only: OVER_HTTP }, asy
 });
 
 list.add("DS-3", "a scheduled row shows submission and due time", async (context) => {
+  const before = Date.now();
   const id = await context.server.sendCall("Basic/echo?delay=6s", 1);
+  const after = Date.now();
 
   const scheduled = await context.server.waitStatus(id, "scheduled");
   const done = await context.server.waitStatus(id, "completed");
@@ -245,7 +247,11 @@ list.add("DS-3", "a scheduled row shows submission and due time", async (context
   const times = (row: typeof done) =>
     ["scheduled_at", "scheduled_start_at"].map((column) => Date.parse(String(row[column])));
   const [submitted = 0, due = 0] = times(scheduled);
-  ok(Math.abs(due - submitted - 6000) < 200, `due ${due - submitted} ms after submission`);
+  // The ingress reads the clock for the due time, and the partition later for the submission.
+  const received = due - 6000;
+  ok(received >= before - 5 && received <= after + 5, `due ${due - before} ms after the request`);
+  ok(submitted > received - 200, `due ${due - submitted} ms after submission`);
+  ok(submitted <= after + 5, `submitted ${submitted - after} ms after the response`);
   equal("running_at" in scheduled, false);
   deepEqual(times(done), times(scheduled));
   ok(Date.parse(String(done["running_at"])) >= due - 1, "started before it was due");
