@@ -101,7 +101,7 @@ export function isPossible(run: Run, call: Call, { status, text }: Outcome): boo
       return mates.some(({ job: { name } }) => text.includes(`${name} is declined`));
     // Without a group, a call that is stopped or refused before it starts may leave no result.
     case 404:
-      if (job.group !== undefined) return false;
+      if (isInGroup(call)) return false;
       return mayConflict || (mayOverflow && (run.isDisturbed || isUnkept(job)));
     case 409:
       return mayConflict;
@@ -110,6 +110,12 @@ export function isPossible(run: Run, call: Call, { status, text }: Outcome): boo
     default:
       return false;
   }
+}
+
+/** The restart of a singleton's call enters its group again. Other restarts run by themselves. */
+function isInGroup({ job: { group }, operations }: Call): boolean {
+  if (group === "debounce" || group === "batch") return !operations.has("restart-as-new");
+  return group !== undefined;
 }
 
 /** A debounce and `next` miss no change: the run for a call starts after that call was sent. */
