@@ -19,7 +19,7 @@ ORACLE = test/compat/conformance/node_modules/.stet-setup
 
 # Every target with a plain name is phony. Those that list a run.ts share the rule below.
 TARGETS := $(sort $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' Makefile))
-RUNNERS := $(sort $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*\/run\.ts .*/\1/p' Makefile))
+RUNNERS := $(sort $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*\/run\.ts.*/\1/p' Makefile))
 OPTIONS =
 
 # Without this, make searches its own rules for a way to build each source file.
@@ -227,6 +227,8 @@ verify: ## all that CI runs; needs Linux
 mutants: setup test/mutants/run.ts ## plant defects in new lines, and list the survivors: make mutants BASE=main
 mutants: OPTIONS = $(if $(BASE),--base $(BASE)) $(if $(SECONDS),--seconds $(SECONDS)) $(if $(SEED),--seed $(SEED))
 release: node_modules/.stet-setup test/release/run.ts ## the gate: every check on a clean checkout; takes hours, and resumes
+# The gate refuses these words, so that a mistake such as ONLY=kafka does not start all of it.
+release: OPTIONS = $(foreach name,$(filter-out ARGS,$(.VARIABLES)),$(if $(filter command,$(origin $(name))),$(name)))
 
 replay-record: setup python-tools ### let this build write the replay fixture of a release: make replay-record VERSION=2
 	@$(NODE) test/simulation/stored-data/record.ts --version "$(VERSION)"

@@ -19,14 +19,15 @@ export function listFiles(...flags: string[]): string[] {
 
 /** Returns the first and last line of each addition to the sources, committed or not, by file. */
 export function addedLines(base: string): Map<string, [first: number, last: number][]> {
+  let fork: string;
   try {
-    git("rev-parse", "--verify", "--end-of-options", `${base}^{commit}`);
+    fork = git("merge-base", "--end-of-options", base, "HEAD").trim();
   } catch {
     throw new UsageError(`--base needs a revision of this repository, not "${base}"`);
   }
   const added = new Map<string, [number, number][]>();
   const format = ["--unified=0", "--no-prefix", "--no-color", "--no-ext-diff", "--find-renames"];
-  for (const part of git("diff", ...format, base, "--", "src", "cluster").split(/^diff /m)) {
+  for (const part of git("diff", ...format, fork, "--", "src", "cluster").split(/^diff /m)) {
     const hunks = [...part.matchAll(/^@@ \S+ \+(\d+)(?:,(\d+))?/gm)];
     added.set(
       /^\+\+\+ ([^\t\n]+)/m.exec(part)?.[1] ?? "",

@@ -3,6 +3,7 @@ import { hash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
+import { UsageError } from "#fixtures/usage-error";
 
 interface Measurement {
   /** The name of the file that lists all defects which had a switch in that run. */
@@ -78,7 +79,11 @@ export class CoverageMap {
   }
 
   #read<T>(name: string): T {
-    return JSON.parse(readFileSync(join(this.#folder, name), "utf8"));
+    try {
+      return JSON.parse(readFileSync(join(this.#folder, name), "utf8"));
+    } catch (error) {
+      throw new UsageError(`Cannot read ${name} (${error}). Delete the map, ${this.#folder}.`);
+    }
   }
 
   #write(name: string, value: unknown): void {

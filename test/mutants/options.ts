@@ -26,7 +26,7 @@ Options:
   --help              print this text
 
 Exit code: 0 when the tests find every defect that was tried, 1 when they miss one or fail without
-one, 2 for a wrong command line.
+one, 2 for a wrong command line or when there is no defect to try.
 `;
 
 export type Options = ReturnType<typeof readOptions>;

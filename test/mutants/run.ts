@@ -137,6 +137,12 @@ async function main(): Promise<number> {
     print([...defects.filter((defect) => listed.has(defect)).map(label), heading].join("\n"));
     return 0;
   }
+  if (choice.length === 0) {
+    const filter = options.survivors
+      ? "survivor (an edited line needs --only FILE:LINE)"
+      : "defect";
+    throw new UsageError(`The chosen source lines added since ${options.base} have no ${filter}`);
+  }
   const tests = readTests(options.tests ?? options.measure ?? ["test"]);
   print(heading);
   makeCopy(defects, sources);

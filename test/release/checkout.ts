@@ -13,6 +13,7 @@ const EXIT_TIMED_OUT = 124;
 /** These variables would make a target run less, rewrite its expectations, or try another build. */
 const NOT_INHERITED = [
   /^(MAKE|MFLAGS$|STET_|RESTATE_|CONFORMANCE_|ORACLE_|VITEST)/,
+  /(^|_)(CALLS|CALLS_PER_KEY|RUNS|SEEDS)$/,
   /^(ARGS|FROM|KIND|OBJECTS|ORDERS|PROPERTY_SEED|REVISION|SECONDS|SEED|TSC_FLAGS|UPDATE)$/,
 ];
 

@@ -80,7 +80,7 @@ export class Gate {
     const seconds = elapsed();
     this.#results.add({ row: name, revision: this.#revision, outcome, detail, seconds, log });
     this.#hasFailure ||= outcome === "failed";
-    print(`${name}: ${outcome} after ${formatSeconds(seconds)}${detail && `, ${detail}`}`);
+    print(`${name}: ${outcome} after ${formatSeconds(seconds)}, ${detail}`);
   }
 
   #newLog(name: string): string {

@@ -31,8 +31,11 @@ export function judgeRun(failure: string | undefined, output: string): Verdict {
   const unexplained = totalOf(sums, 3) - totalOf(skips, 1);
   if (unexplained > 0) return { outcome: "skipped", detail: `${unexplained} skipped` };
   const passed = sums.at(-1)?.[1];
-  if (passed === "0") return { outcome: "skipped", detail: "no check has run" };
-  return { outcome: "passed", detail: passed === undefined ? "" : `${passed} passed` };
+  // Make also exits with 0 for a target that has no recipe.
+  if (passed === undefined) return { outcome: "skipped", detail: 'no line "N passed, N failed"' };
+  if (sums.some(([, count]) => count === "0"))
+    return { outcome: "skipped", detail: "a part has run no check" };
+  return { outcome: "passed", detail: `${passed} passed` };
 }
 
 function totalOf(matches: readonly RegExpExecArray[], group: number): number {

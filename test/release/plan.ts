@@ -92,10 +92,11 @@ export function readChecks(makefile: string): string[] {
     .replaceAll("\\\n", " ")
     .split(/^##@ /m)
     .filter((section) => !OTHER_SECTIONS.some((heading) => section.startsWith(`${heading}\n`)))
-    .join("");
-  const rules = [
-    ...text.matchAll(/^([a-z][\w-]*(?: [a-z][\w-]*)*) *:(?!=)([^#\n]*).*(\n\t)?/gm),
-  ].map(([, names = "", needs = "", recipe]) => ({ names: names.split(" "), needs, recipe }));
+    .join("")
+    .replaceAll(/^(#.*)?\n/gm, "");
+  const rules = [...text.matchAll(/^(\w[\w.-]*(?: \w[\w.-]*)*) *:(?!=)([^#\n]*).*(\n\t)?/gm)].map(
+    ([, names = "", needs = "", recipe]) => ({ names: names.split(" "), needs, recipe }),
+  );
   const all = new Set(rules.flatMap(({ names }) => names));
   const areChecks = (needs: string) =>
     needs

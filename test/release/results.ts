@@ -1,5 +1,6 @@
 /** Keeps every finished run of a row, and derives the row's result from them. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { z } from "zod";
 import { UsageError } from "#fixtures/usage-error";
 import { OUTCOMES } from "./outcome.ts";
@@ -7,7 +8,7 @@ import { OUTCOMES } from "./outcome.ts";
 const runSchema = z.object({
   row: z.string(),
   revision: z.string(),
-  outcome: z.enum(OUTCOMES),
+  outcome: z.enum([...OUTCOMES, "requested"]),
   detail: z.string(),
   seconds: z.number(),
   log: z.string(),
@@ -30,15 +31,26 @@ export class Results {
 
   add(run: Run): void {
     this.#runs.push(run);
+    mkdirSync(dirname(this.#file), { recursive: true });
     writeFileSync(`${this.#file}.new`, JSON.stringify(this.#runs, undefined, 2), { flush: true });
     renameSync(`${this.#file}.new`, this.#file);
   }
 
-  /** Returns the runs of a row on the newest revision that has any. */
+  /** Notes that a row has to run again, so that no older revision counts after a stop. */
+  request(row: string): void {
+    const [revision = ""] = this.#revisions;
+    this.add({ row, revision, outcome: "requested", detail: "", seconds: 0, log: "" });
+  }
+
+  /**
+   * Returns the runs of a row on the newest revision, or else on that of its last run. If that one
+   * does not count, as after a rebase, no earlier one does: it could hide a failure.
+   */
   runsOf(row: string): Run[] {
     const runs = this.#runs.filter((run) => run.row === row);
-    const newest = this.#revisions.find((each) => runs.some(({ revision }) => revision === each));
-    return runs.filter(({ revision }) => revision === newest);
+    const last = runs.find(({ revision }) => revision === this.#revisions[0]) ?? runs.at(-1);
+    if (last === undefined || !this.#revisions.includes(last.revision)) return [];
+    return runs.filter((run) => run.revision === last.revision && run.outcome !== "requested");
   }
 
   /** A failure stays with its revision, so repeating a row until it passes never makes it green. */

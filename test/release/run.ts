@@ -17,7 +17,7 @@ import { formatTable } from "./table.ts";
 const HELP = `Usage: make release ARGS="[options]"
 
 Runs every target that checks something, on a clean clone of HEAD, and prints one table. It takes
-hours: stop it with Ctrl-C, and the same command resumes. Results and logs stay in ${GATE_FOLDER}.
+hours: stop it with Ctrl-C, and start it again to resume. Results and logs stay in ${GATE_FOLDER}.
 It needs Linux, root, Go, Rust and the programs of: make system-packages ARGS=--release
 
 A target that skips a check is not green. A red one runs once more, alone, and is flaky if it then
@@ -59,13 +59,19 @@ async function main(): Promise<number> {
   const due = values.only ? chosen : rows.filter(({ name }) => results.needsRun(name));
   const hasWork = due.length > 0 || rows.some(({ name }) => results.needsSecondTry(name));
   const stop = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => stop.abort());
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => stop.abort());
+  process.stdout.on("error", () => stop.abort());
   let isSetUp = true;
-  if (hasWork && !values.table)
+  if (hasWork && !values.table) {
+    if (values.only) for (const { name } of chosen) results.request(name);
     isSetUp = await new Gate(head, results, stop.signal).run(due, chosen);
+  }
   const names = rows.map(({ name }) => name);
   print(formatTable(names, results));
-  if (stop.signal.aborted) return EXIT_STOPPED;
+  if (stop.signal.aborted) {
+    print(`Stopped. To resume: make release ARGS="--since ${values.since}"`);
+    return EXIT_STOPPED;
+  }
   return isSetUp && names.every((name) => results.resultOf(name) === "green") ? 0 : 1;
 }
 

@@ -1,6 +1,6 @@
 // The gate takes its rows from the Makefile, so its lists have to follow that file.
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { CONTAINS, LANES, LEFT_OUT, planRows, readChecks } from "../release/plan.ts";
@@ -27,6 +27,7 @@ test("CI runs the targets that the gate leaves to it", () => {
 test.each([
   ["fresh: setup test/fresh/run.ts ## a script", ["fresh"]],
   ["fresh: crash\n\t@true", ["fresh"]],
+  ["e2e.web: crash\n\n# A comment.\n\t@true", ["e2e.web"]],
   ["one two:\n\t@true", ["one", "two"]],
   ["group: crash \\\n  limits ## only others", []],
 ])("the rule %j at the end of the Makefile adds the rows %j", (rule, added) => {
@@ -48,4 +49,16 @@ test("each released version has a date, and the gate upgrades from the last one"
 
   expect(released.filter((line) => !/^Released on \d{4}-\d\d-\d\d\b/.test(line))).toEqual([]);
   expect(upgrade?.variables).toEqual([`FROM=${/as revision (\w+)/.exec(changelog)?.[1]}`]);
+});
+
+test("the manual names the packages of this version", () => {
+  const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  const pages = globSync(["docs/*.md", "docs/{reference,examples/*}/*.md"], { cwd: ROOT });
+  const stale = pages.flatMap((page) => {
+    const text = readFileSync(join(ROOT, page), "utf8");
+    const names = [...text.matchAll(/(?:stet|library)[-_]v?(\d+\.\d+\.\d+)/g)];
+    return names.filter(([, named]) => named !== version).map(([name]) => `${page}: ${name}`);
+  });
+
+  expect(stale).toEqual([]);
 });

@@ -73,9 +73,7 @@ async function main(): Promise<number> {
   for (const [at, line] of lines.entries()) {
     failures += judge(line, at, { original, stet, ours }, values.verbose);
   }
-  process.stdout.write(
-    `\n${lines.length} command lines, ${failures} with unexplained differences\n`,
-  );
+  process.stdout.write(`\n${lines.length - failures} passed, ${failures} failed\n`);
   return failures === 0 ? 0 : 1;
 }
 

@@ -50,7 +50,7 @@ async function main(): Promise<number> {
     for (const [name, check] of checks) {
       await check({ cluster, browser, ...urls }, (line) => print(`${name}: ${line}`));
     }
-    print("passed");
+    print(`${checks.length} passed, 0 failed`);
     return 0;
   } catch (error) {
     print(`FAILED: ${(error as Error).stack}`);

@@ -2,7 +2,7 @@
 import process from "node:process";
 import { NodeProcess } from "#fixtures/node-process";
 import { wholeNumber } from "#fixtures/usage-error";
-import { oneOf, print, readCommand, runMain, SEED_OPTION } from "../../faults/command.ts";
+import { oneOf, print, readCommand, runMain, SEED_OPTION, sumUp } from "../../faults/command.ts";
 import { runCampaign, type Verdict } from "./campaign.ts";
 import { LANGUAGES } from "./handler-process.ts";
 import { printHistory } from "./judge.ts";
@@ -60,8 +60,7 @@ function conclude(verdicts: readonly Verdict[]): number {
   const rules = wrong.flatMap(({ faults }) => [...new Set(faults.map((it) => it.split(":")[0]))]);
   for (const [rule, calls] of Map.groupBy(rules, (it) => it))
     print(`${rule}: ${calls.length} calls`);
-  print(`${wrong.length} of ${verdicts.length} calls were wrong`);
-  return wrong.length === 0 ? 0 : 1;
+  return sumUp(verdicts.map(({ faults }) => faults.length === 0));
 }
 
 process.exitCode = await runMain(main);

@@ -108,6 +108,8 @@ test("each test file is measured on its own, and again only after a change", () 
 test.for([
   ["--base=nowhere", "--base needs a revision"],
   ["--only=src/none.ts", 'There is no file or folder "src/none.ts"'],
+  ["--only=src/code.ts:1", "added since HEAD have no defect"],
+  ["--survivors", "added since HEAD have no survivor"],
   ["--retry=abc", 'no defect "abc"'],
   ["--tests=src", '"src" has no unit, simulation or integration test'],
 ] as const)("%s is refused", ([flag, message]) => {

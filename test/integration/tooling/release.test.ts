@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { skipWhen } from "#fixtures/skip";
 import { ROOT } from "./run-program.ts";
 
+const SUM = "echo 1 passed, 0 failed";
 /** This recipe waits until the test creates the file `go`. */
 const WAITING = "echo $$$$ > $(OUT)/pid; until [ -e $(OUT)/go ]; do sleep 0.05; done";
 
@@ -24,7 +25,7 @@ function createProject(recipes: Record<string, string>, setup = "true") {
     execFileSync("git", [...identity, ...words], { cwd, env, encoding: "utf8" }).trim();
   const commit = (targets: Record<string, string>) => {
     const rules = Object.entries(targets).map(
-      ([name, recipe]) => `${name}:\n\t@echo $@ >> $(OUT)/starts; ${recipe}\n`,
+      ([name, recipe]) => `${name}:\n\t@echo $@ >> $(OUT)/starts; ${recipe}\n\t@${SUM}\n`,
     );
     writeFileSync(
       join(cwd, "Makefile"),
@@ -62,7 +63,7 @@ function createProject(recipes: Record<string, string>, setup = "true") {
   writeFileSync(join(cwd, ".gitignore"), ".build\nignored\n");
   const release = (...words: string[]) => start(...words).ended;
   const starts = () => read("starts").replaceAll("\n", " ");
-  return { cwd, out, head: commit(recipes), commit, start, release, read, starts };
+  return { cwd, out, head: commit(recipes), commit, git, start, release, read, starts };
 }
 
 describe("make release", skipWhen(process.platform !== "linux", "the gate needs Linux"), () => {
@@ -105,7 +106,7 @@ describe("make release", skipWhen(process.platform !== "linux", "the gate needs 
     expect(starts()).toBe("a b b b added");
   });
 
-  test.each(["SIGINT", "SIGTERM", "SIGKILL"] as const)(
+  test.each(["SIGINT", "SIGHUP", "SIGKILL"] as const)(
     "ends its target after %s, and resumes with it",
     async (signal) => {
       const project = createProject({ first: "true", long: WAITING, last: "true" });
@@ -121,6 +122,30 @@ describe("make release", skipWhen(process.platform !== "linux", "the gate needs 
       expect(project.starts()).toBe("first long long last");
     },
   );
+
+  test("lets no earlier green row count after the commit that failed it is amended", async () => {
+    const { head, commit, git, release } = createProject({ a: "true" });
+    await release();
+    commit({ a: "false" });
+    await release();
+
+    git("commit", "--amend", "--message", "Reword");
+
+    expect((await release("--since", head, "--table")).rows).toEqual(["a  not run"]);
+  });
+
+  test("remembers through a stop that --only has asked for a row", async () => {
+    const { head, commit, read, release, start } = createProject({ a: "true" });
+    await release();
+    commit({ a: WAITING });
+    const { child, ended } = start("--since", head, "--only", "a");
+    await expect.poll(() => read("pid")).not.toBe("");
+
+    child.kill();
+    await ended;
+
+    expect((await release("--since", head, "--table")).rows).toEqual(["a  not run"]);
+  });
 
   test("refuses a second gate in the same folder", async () => {
     const project = createProject({ long: WAITING });

@@ -78,14 +78,11 @@ function printSums(checks: readonly Check[], results: Results): void {
   }
   const all = outcomesOf(results);
   const skipped = all.filter(({ kind }) => kind === "skipped" || kind === "missing");
-  const reasons = skipped.map(({ detail }) => detail ?? "the check is written for another way");
-  const counts = { passed: countOf(all, "ok"), failed: countOf(all, "failed") };
-  process.stdout.write(
-    closingLines(
-      counts,
-      reasons.map((reason) => `conformance: ${reason}`),
-    ),
+  const reasons = skipped.map(({ kind, detail = "the check is written for another way" }) =>
+    kind === "missing" ? `Stet lacks this: ${detail}` : `conformance: ${detail}`,
   );
+  const counts = { passed: countOf(all, "ok"), failed: countOf(all, "failed") };
+  process.stdout.write(closingLines(counts, reasons));
 }
 
 function outcomesOf(results: Results): Outcome[] {
