@@ -92,16 +92,19 @@ export class AuditQueue {
       if (this.#isClosed) return;
       this.#queue = this.#queue.slice(taken.length);
       for (const { settle } of taken) settle();
-      if (this.#isBehind) this.#checkCaughtUp();
+      if (this.#isBehind) this.#checkCaughtUp(taken);
     }
     this.#sending = undefined;
   }
 
-  /** The log has caught up when no queued item is late. A busy node's queue is never empty. */
-  #checkCaughtUp(): void {
+  /**
+   * The log has caught up when nothing is queued, or when it has written a whole batch in time,
+   * since a busy node's queue is never empty.
+   */
+  #checkCaughtUp(written: readonly Queued[]): void {
     const { clock, conditions } = this.#options;
-    const [oldest] = this.#queue;
-    if (oldest !== undefined && oldest.dueAtMs <= clock.monotonicMs()) return;
+    const nowMs = clock.monotonicMs();
+    if (this.#queue.length > 0 && written.some(({ dueAtMs }) => dueAtMs <= nowMs)) return;
     this.#isBehind = false;
     conditions.clear("AUDIT_LATE");
   }

@@ -1,4 +1,4 @@
-// Method: the queue and the real conditions under virtual time, while a request comes every 10 ms.
+// Method: the queue and the real conditions under virtual time, while requests keep coming.
 import { expect, test } from "vitest";
 import { sleep } from "#async/sleep";
 import { ConditionRegistry } from "#platform/telemetry/condition-registry";
@@ -7,7 +7,7 @@ import { SimWorld } from "../../../simulation/sim-world.ts";
 import { FakeLogger } from "../../api/ingress/support.ts";
 
 /** A write takes longer than the pause between two requests, so the queue is never empty. */
-function startTraffic(pauseMs: number, writeMs = 25) {
+function startTraffic(pauseMs: number, writeMs = 25, intervalMs = 10) {
   const world = new SimWorld(1);
   const { clock, scheduler } = world.process();
   const logger = new FakeLogger();
@@ -33,7 +33,7 @@ function startTraffic(pauseMs: number, writeMs = 25) {
   const request = (): void => {
     void add(`${world.nowMs}`);
     for (const code of codes()) seen.add(code);
-    world.after(10, request);
+    world.after(intervalMs, request);
   };
   request();
   return { world, stored, add, codes, seen };
@@ -72,4 +72,17 @@ test("a log that takes entries more slowly than they come raises the alarm", asy
   await world.runFor(20_000);
 
   expect(codes()).toEqual(["AUDIT_LATE"]);
+});
+
+test("a log that keeps up, but writes most entries late, raises a steady alarm", async () => {
+  const { world, codes } = startTraffic(0, 1_800, 100);
+  await world.runFor(10_000);
+
+  const shown = new Set<string>();
+  for (let count = 0; count < 100; count++) {
+    await world.runFor(100);
+    shown.add(codes().join());
+  }
+
+  expect([...shown]).toEqual(["AUDIT_LATE"]);
 });
