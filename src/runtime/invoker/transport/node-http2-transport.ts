@@ -184,7 +184,7 @@ export class NodeHttp2Transport implements Transport {
     session.streamsActive += 1;
     session.streamsOpened += 1;
     const { link } = session;
-    stream.worker = link.begin(startedAtMs);
+    stream.worker = link.begin();
     if (session.streamsOpened >= this.#requestLimit.requestsMax) link.retire();
     inner.once("response", (head) => {
       this.#requestLimit.noteServer(head["server"]?.toString());

@@ -300,7 +300,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     const { metrics } = this.#options;
     const nowMs = this.#nowMs();
     stream.startedAtMs = nowMs;
-    stream.worker = connection.link.begin(nowMs);
+    stream.worker = connection.link.begin();
     metrics.streamsOpened.add();
     metrics.acquireDuration.observe((nowMs - (stream.queuedAtMs ?? nowMs)) / 1_000);
     metrics.utilization.observe((connection.streamsActive + 1) / connection.slots);

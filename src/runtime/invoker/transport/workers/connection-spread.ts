@@ -46,8 +46,6 @@ export class Link {
   address: string | undefined;
   expiresAtMs = Number.POSITIVE_INFINITY;
   isUsed = false;
-  /** The start of the latest call, or before that the time at which the connection was ready. */
-  usedAtMs = 0;
   /** While this is set, the connection gets a call only if no other can. */
   isAskingName = false;
   /** Set if the connection could not be opened, or has lost calls. */
@@ -69,8 +67,7 @@ export class Link {
   }
 
   /** Counts a call as open, and returns the worker that has to count its end. */
-  begin(nowMs: number): Worker {
-    this.usedAtMs = nowMs;
+  begin(): Worker {
     this.isUsed = true;
     this.worker.begin();
     return this.worker;
@@ -141,7 +138,6 @@ export class ConnectionSpread {
     link.worker = new Worker(this.#table.named(name, name, nowMs).counts, nowMs);
     this.#table.forgetDown(() => this.#addresses.printExpected());
     link.state = "ready";
-    link.usedAtMs = nowMs;
     link.expiresAtMs = expiryOf(this.#options, nowMs);
     this.#shrinkLater();
   }
@@ -236,8 +232,8 @@ export class ConnectionSpread {
     return this.#table.list(performance.now());
   }
 
-  #isEnding({ address, worker, usedAtMs }: Link, nowMs: number): boolean {
-    const isIdle = worker.openCalls === 0 && nowMs - usedAtMs >= HYPERCORN_IDLE_MS_MAX;
+  #isEnding({ address, worker }: Link, nowMs: number): boolean {
+    const isIdle = worker.openCalls === 0 && nowMs - worker.idleSinceMs >= HYPERCORN_IDLE_MS_MAX;
     return (this.#isPlainHypercorn && isIdle) || this.#addresses.isGone(address);
   }
 

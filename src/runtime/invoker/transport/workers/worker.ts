@@ -35,6 +35,8 @@ export class Worker {
   static #turns = 0;
   readonly counts: WorkerCounts;
   openCalls = 0;
+  /** The time since which no call is open. It is valid only while `openCalls` is zero. */
+  idleSinceMs: number;
   /** Orders the workers by their latest call. */
   lastTurn = 0;
   readonly #sinceMs: number;
@@ -49,6 +51,7 @@ export class Worker {
   constructor(counts: WorkerCounts, nowMs: number) {
     this.counts = counts;
     this.#sinceMs = nowMs;
+    this.idleSinceMs = nowMs;
   }
 
   begin(): void {
@@ -61,6 +64,7 @@ export class Worker {
   end(): void {
     this.openCalls -= 1;
     this.counts.openCalls -= 1;
+    if (this.openCalls === 0) this.idleSinceMs = performance.now();
   }
 
   /** Hands an open call to the worker that has turned out to serve it, and returns that one. */

@@ -67,6 +67,31 @@ describe.each([
     expect(workers()).toMatchObject([{ name: "pod", openCalls: 1, lastFailure: "broken" }]);
   });
 
+  test.each([
+    [0, [1, 2]],
+    [2_999, [1, 2]],
+    [3_000, [2, 1]],
+  ])("%i ms after a long call, two plain Hypercorns have had %j calls", async (idleMs, counts) => {
+    const { call, peer, requests, heard } = start({ spreadConnectionsMax: 2 });
+    call();
+    peer(0).accept(1);
+    call();
+    await pass();
+    peer(1).accept();
+    peer(0).accept();
+    for (const index of [0, 1]) peer(index).head(0, { server: "hypercorn-h2" });
+    await pass(4_000);
+    peer(1).finish(0);
+    await pass(idleMs);
+
+    call();
+    await pass();
+    for (const index of [0, 1]) if (peer(index).pingCount > 0) peer(index).pong();
+    await pass();
+
+    expect([requests().slice(0, 2), heard]).toEqual([counts, ["1 end"]]);
+  });
+
   test("adds a connection for each further open call, which does not wait for it", async () => {
     const { call, calls, peer, requests } = start({});
     call();

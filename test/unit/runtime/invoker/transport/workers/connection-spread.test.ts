@@ -27,7 +27,7 @@ function start(options: Partial<TransportOptions> = {}) {
     return link;
   };
   const used = (address: string = A, link = opening()) => {
-    ready(address, link).begin(performance.now()).end();
+    ready(address, link).begin().end();
     return link;
   };
   /** Returns an opening connection that has chosen among these addresses. */
@@ -248,7 +248,7 @@ test.each([
 ])("a connection with one call holds back a burst only if that is its share: %j", (row) => {
   const { spread, ready, opening, tend } = start();
   const link = ready();
-  link.begin(performance.now());
+  link.begin();
   tend(row.calls);
   for (const each of times(row.opening, opening).slice(0, row.arrived)) ready(A, each);
   if (row.laterMs > 0) tend(row.calls, row.laterMs);
@@ -258,7 +258,7 @@ test.each([
 
 test("no call waits for the replacements of old connections", () => {
   const { spread, links, ready, opening, tend } = start({ spreadConnectionsMax: 4 });
-  for (const link of times(4, ready)) link.begin(performance.now());
+  for (const link of times(4, ready)) link.begin();
 
   times(tend(4, 20_000), opening);
 
@@ -275,7 +275,7 @@ test.each([
   "with an age of %i ms and a call at %i, idle connections but one close at %i",
   async (connectionAgeMsMax, callMs, closeMs) => {
     const { used, opening, tend, states } = start({ connectionAgeMsMax });
-    times(3, used)[1]?.begin(performance.now());
+    times(3, used)[1]?.begin();
     opening();
     tend(1, callMs);
     await pass(closeMs - 1);
@@ -322,7 +322,7 @@ test.each([
   const { ready, name } = start();
   const connections = [0, 2, 1, 3].map((streamsActive, index) => {
     const link = Object.assign(ready(), { isAskingName: asking.includes(index) });
-    if (index === 0) link.begin(performance.now());
+    if (index === 0) link.begin();
     else name(link, "idle");
     return { link, streamsActive };
   });
