@@ -4,6 +4,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { explainUsage, readFlags, UsageError } from "#fixtures/usage-error";
 import { TestIngress } from "../../integration/ingress/support.ts";
+import { defaultReply } from "../../unit/api/ingress/support.ts";
 
 const USAGE = `Usage: node test/compat/http2/run.ts [options] [h2spec arguments]
 
@@ -14,15 +15,16 @@ Options:
   --help              print this text
 
 Environment:
-  H2SPEC              path of h2spec (default: built with "go run")
+  H2SPEC              path of h2spec (default: built with "go tool")
 
 Exit code: 0 when all holds but what is known, 1 otherwise, 2 on wrong usage.`;
 
-const H2SPEC_PACKAGE = "github.com/summerwind/h2spec/cmd/h2spec@v2.6.0";
+/** The file `go.mod` pins the newest version that is published as a Go module. */
+const GO_TOOL = ["-C", import.meta.dirname, "tool", "h2spec"];
 /** The port speaks HTTP/1, too: what does not begin like HTTP/2 gets an answer of HTTP/1. */
 const KNOWN = new Set(["Sends invalid connection preface"]);
 const FAILURE = /^\s*× \d+: (.*)$/gm;
-const TOTAL = /(\d+) tests, (\d+) passed/;
+const TOTAL = /\d+ tests, (\d+) passed, (\d+) skipped/;
 
 async function main(): Promise<number> {
   const options = {
@@ -39,8 +41,15 @@ async function main(): Promise<number> {
     throw new UsageError(`--server is own or node, not "${server}"`);
   }
   const ingress = await new TestIngress({ http2: server }).start();
+  // The checks of flow control need a response with a body.
+  const result = { kind: "success", value: Buffer.from('"Hello, h2spec"') } as const;
+  ingress.partitions.reply = (request) => {
+    const reply = defaultReply(request);
+    return reply.kind === "result" ? { ...reply, result } : reply;
+  };
   try {
-    const target = ["-h", "127.0.0.1", "-p", String(ingress.port), "-P", "/restate/health"];
+    // A handler's route reads the whole request first. Others may answer before a bad frame comes.
+    const target = ["-h", "127.0.0.1", "-p", String(ingress.port), "-P", "/Echo/echo"];
     return report(await run([...target, "-o", "2", ...positionals]));
   } finally {
     await ingress.ingress.close();
@@ -50,7 +59,7 @@ async function main(): Promise<number> {
 /** Resolves with what h2spec printed. */
 function run(args: readonly string[]): Promise<string> {
   const path = process.env["H2SPEC"];
-  const [command, before] = path === undefined ? ["go", ["run", H2SPEC_PACKAGE]] : [path, []];
+  const [command, before] = path === undefined ? ["go", GO_TOOL] : [path, []];
   const child = spawn(command, [...before, ...args], { stdio: ["ignore", "pipe", "inherit"] });
   const { promise, resolve, reject } = Promise.withResolvers<string>();
   let text = "";
@@ -71,8 +80,7 @@ function report(text: string): number {
   }
   const failures = new Set([...text.matchAll(FAILURE)].map(([, name]) => (name ?? "").trim()));
   const unknown = [...failures].filter((name) => !KNOWN.has(name));
-  const passed = Number(total[1]) - unknown.length;
-  process.stdout.write(`${passed} passed, ${unknown.length} failed\n`);
+  process.stdout.write(`${total[1]} passed, ${unknown.length} failed, ${total[2]} skipped\n`);
   return unknown.length === 0 ? 0 : 1;
 }
 
