@@ -1,4 +1,4 @@
-/** Decides the rows of the gate. Each target of the Makefile is one, unless a list here names it. */
+/** Plans the gate's rows. Each target of the Makefile is one, unless a list here names it. */
 import { SIMULATION_KINDS } from "../simulation/nodes/kinds.ts";
 
 /** One command of the gate. */

@@ -196,6 +196,9 @@ export class Run {
     const answer = await this.ask("admin", `PATCH /invocations/${call.id}/${operation}`);
     this.log(`${operation} of ${call.job.name} is answered with ${answer.status}`);
     if (operation === "cancel" && answer.status < 300) call.isCancelled = true;
+    // A restart that was refused excuses nothing in later checks.
+    const isRefused = answer.status >= 400 && answer.status < 500;
+    if (operation === "restart-as-new" && isRefused) call.operations.delete(operation);
     return answer;
   }
 }
