@@ -43,14 +43,18 @@ export class Results {
   }
 
   /**
-   * Returns the runs of a row on the newest revision, or else on that of its last run. If that one
-   * does not count, as after a rebase, no earlier one does: it could hide a failure.
+   * Returns the runs of a row on the newest revision that has any. A later run on a revision that
+   * does not count, as after a rebase, voids all but those on HEAD: they could hide its failure.
    */
   runsOf(row: string): Run[] {
     const runs = this.#runs.filter((run) => run.row === row);
-    const last = runs.find(({ revision }) => revision === this.#revisions[0]) ?? runs.at(-1);
-    if (last === undefined || !this.#revisions.includes(last.revision)) return [];
-    return runs.filter((run) => run.revision === last.revision && run.outcome !== "requested");
+    const revisions = runs.map(({ revision }) => revision);
+    const newest = this.#revisions.find((each) => revisions.includes(each));
+    if (newest === undefined) return [];
+    const later = revisions.slice(revisions.indexOf(newest));
+    const isVoid = later.some((each) => !this.#revisions.includes(each));
+    if (isVoid && newest !== this.#revisions[0]) return [];
+    return runs.filter(({ revision, outcome }) => revision === newest && outcome !== "requested");
   }
 
   /** A failure stays with its revision, so repeating a row until it passes never makes it green. */

@@ -64,7 +64,7 @@ async function main(): Promise<number> {
   const { seed } = options;
   print(`linearizability: ${options.durationMs / MS_PER_SECOND} s; again with --seed ${seed}`);
   const network = await createNetwork(NODE_COUNT);
-  if (!network.canCut) print("the network is not cut: needs unshare");
+  if (!network.canCut) print("SKIPPED 1: the network is not cut: needs unshare");
   const random = new SeededRandom(seed);
   try {
     const report = await runCampaign({

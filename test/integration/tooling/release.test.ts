@@ -134,6 +134,19 @@ describe("make release", skipWhen(process.platform !== "linux", "the gate needs 
     expect((await release("--since", head, "--table")).rows).toEqual(["a  not run"]);
   });
 
+  test("keeps a row red although it has since passed on an older revision", async () => {
+    const { head, commit, git, release } = createProject({ a: "true" });
+    const broken = commit({ a: "false" });
+    await release();
+    git("checkout", "--quiet", head);
+    await release();
+    git("checkout", "--quiet", "main");
+
+    commit({ a: "false; false" });
+
+    expect((await release("--since", head, "--table")).rows).toEqual([`a ${broken} red`]);
+  });
+
   test("remembers through a stop that --only has asked for a row", async () => {
     const { head, commit, read, release, start } = createProject({ a: "true" });
     await release();
