@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test, vi } from "vitest";
 import { chooseRestorePoint, listBackups } from "#backup/backups/index";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
@@ -143,6 +143,37 @@ describe("while the store is away", () => {
     bank.storeFaults.failOneIn = 0;
     expect((await destroy(bank)).not_reached).toEqual([]);
     expect(await isDestroyedIn(bank, "original")).toBe(true);
+  });
+
+  test("one failed listing of the folders leaves no mark in the receipt", async () => {
+    const bank = await backedUp();
+    await bank.world.runFor(5_000);
+    vi.spyOn(bank.store, "listFolders").mockRejectedValueOnce(unavailable());
+
+    expect((await destroy(bank)).not_reached).toEqual([]);
+  });
+
+  test.each([
+    ["fails", () => Promise.reject(unavailable())],
+    ["hangs", () => new Promise<never>(() => undefined)],
+  ])("there is no receipt while the listing of the folders %s", async (_, list) => {
+    const bank = await backedUp();
+    const listing = vi.spyOn(bank.store, "listFolders").mockImplementation(list);
+
+    await expect(destroy(bank)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
+
+    listing.mockRestore();
+    expect((await destroy(bank)).not_reached).toEqual([]);
+  });
+
+  test("the receipt names another cluster's folder that cannot be read", async () => {
+    const bank = await backedUp();
+    await bank.store.put("backups/7/keys.json", new Uint8Array());
+    bank.store.onGet = (key) => {
+      if (key.startsWith("backups/7/")) throw unavailable();
+    };
+
+    expect((await destroy(bank)).not_reached).toEqual(["memory/backups/7"]);
   });
 
   test("a folder that is not mounted gives no receipt, and gets the keys when it is back", async () => {

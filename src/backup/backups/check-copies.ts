@@ -79,13 +79,17 @@ export async function checkBackupsHaveDocument(
 /**
  * Returns the locations of all folders that have a version of this cluster's keys: its own folder,
  * and those of any cluster that it descends from or that was restored from it.
+ *
+ * @param onListed gets the locations of all folders, before any of them is read
  */
 export async function findFoldersWithKeys(
   { root, origin }: BackupLocation,
   metadata: Metadata,
+  onListed: (locations: readonly string[]) => void,
 ): Promise<string[]> {
   const id = keySetIdOf(await readDocumentsForKeysFile(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
+  onListed(names.map((name) => clusterBackupFolder(root, name).location));
   const { inherited = [] } = (await readFolderRegistry(metadata)).registry;
   // The cluster's own and inherited folders are known to hold its encryption keys. Skip reading
   // them, which could time out on a slow store.

@@ -22,7 +22,10 @@ interface Destination {
   readonly location: string;
   checkCopies(cluster: Cluster, name: LatestBackedUpDocumentName): Promise<CopyStatusByLocation>;
   /** Finds the folders that hold this cluster's keys, including those of other clusters. */
-  findKeyHolders?(cluster: Cluster): Promise<readonly string[]>;
+  findKeyHolders?(
+    cluster: Cluster,
+    onListed: (locations: readonly string[]) => void,
+  ): Promise<readonly string[]>;
 }
 
 /**
@@ -31,6 +34,7 @@ interface Destination {
  */
 const TIMEOUT_MS = 4_000;
 const POLL_MS = 200;
+const UNLISTED = "the store does not list its folders";
 
 export function createDocumentCopyWaiter(
   scheduler: Scheduler,
@@ -44,12 +48,21 @@ export function createDocumentCopyWaiter(
     const ended = new AbortController();
     const found = new Map<Destination, CopyStatusByLocation>();
     const holders = new Map<Destination, readonly string[]>();
+    const unlisted = new Set<Destination>();
     const search = async (destination: Destination): Promise<void> => {
       if (name !== "schema/keys" || looksOnce || destination.findKeyHolders === undefined) return;
-      // Until the search succeeds, assume that any folder of the destination may hold the keys.
-      const anywhere = [destination.location];
-      holders.set(destination, anywhere);
-      holders.set(destination, await destination.findKeyHolders(cluster).catch(() => anywhere));
+      unlisted.add(destination);
+      // Until the search succeeds, any listed folder may hold the keys. Another cluster's folder
+      // that cannot be read is thus named in a receipt, and does not prevent it.
+      const note = (locations: readonly string[]): void => {
+        unlisted.delete(destination);
+        holders.set(destination, locations);
+      };
+      while (!ended.signal.aborted) {
+        const locations = await destination.findKeyHolders(cluster, note).catch(() => undefined);
+        if (locations !== undefined) return note(locations);
+        await sleep(scheduler, POLL_MS, ended.signal);
+      }
     };
     const watch = async (destination: Destination): Promise<void> => {
       const failed = (reason: string) => new Map([[destination.location, reason]]);
@@ -66,6 +79,7 @@ export function createDocumentCopyWaiter(
     await withTimeout(scheduler, TIMEOUT_MS, watching, ended.signal);
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
+    for (const { location } of unlisted) kept.set(location, kept.get(location) ?? UNLISTED);
     const pending = [...kept].flatMap(([location, why]) => (why ? [`${location} (${why})`] : []));
     // A backup folder also counts as pending if it is inside a location that does not have the
     // change yet.

@@ -71,10 +71,14 @@ export class NodeBackups {
     return checkBackupsHaveDocument(backupLocation, cluster.metadata, name);
   }
 
-  findKeyHolders(cluster: Cluster): Promise<readonly string[]> {
+  findKeyHolders(
+    cluster: Cluster,
+    onListed: (locations: readonly string[]) => void,
+  ): Promise<readonly string[]> {
     return findFoldersWithKeys(
       { root: this.#root, origin: this.#originOf(cluster) },
       cluster.metadata,
+      onListed,
     );
   }
 
