@@ -12,6 +12,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { EventsDocument } from "#connectors/events/events-document";
 import { BACKUP_FOLDERS_DOCUMENT } from "#core/api-types/backups";
 import type { EncryptionKeysReport } from "#core/api-types/operators";
+import { ServerError } from "#core/errors/index";
 import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
@@ -164,6 +165,15 @@ describe("while the store is away", () => {
 
     listing.mockRestore();
     expect((await destroy(bank)).not_reached).toEqual([]);
+  });
+
+  test("credentials that may not list get a receipt, which names the destination", async () => {
+    const bank = await backedUp();
+    const details = { location: "memory", key: "backups/" };
+    const refusal = new ServerError("OBJECT_STORE_REFUSED", "Access Denied", { details });
+    vi.spyOn(bank.store, "listFolders").mockRejectedValue(refusal);
+
+    expect((await destroy(bank)).not_reached).toEqual(["memory"]);
   });
 
   test("the receipt names another cluster's folder that cannot be read", async () => {

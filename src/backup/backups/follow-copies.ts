@@ -10,6 +10,7 @@ import {
   type BackupFolderRegistry,
   RESTORED_BACKUP_DOCUMENT,
 } from "#core/api-types/backups";
+import { hasCode } from "#core/errors/index";
 import type {
   CopyStatusByLocation,
   DocumentCopyReport,
@@ -59,8 +60,13 @@ export function createDocumentCopyWaiter(
         holders.set(destination, locations);
       };
       while (!ended.signal.aborted) {
-        const locations = await destination.findKeyHolders(cluster, note).catch(() => undefined);
-        if (locations !== undefined) return note(locations);
+        try {
+          return note(await destination.findKeyHolders(cluster, note));
+        } catch (error) {
+          // No retry ends a refusal, such as that of credentials which may not list.
+          if (hasCode(error, "OBJECT_STORE_REFUSED"))
+            return note(holders.get(destination) ?? [destination.location]);
+        }
         await sleep(scheduler, POLL_MS, ended.signal);
       }
     };
