@@ -329,3 +329,23 @@ test.each([
 
   expect(chooseConnection(connections, START_MS)).toBe(connections[chosen]);
 });
+
+test.each([
+  [{ server: "hypercorn-h2" }, 0, 2_999, "ready"],
+  [{ server: "hypercorn-h2" }, 0, 3_000, "retired"],
+  [{ server: "hypercorn-h2" }, 1, 3_000, "ready"],
+  [{ server: "hypercorn-h2", "stet-worker": "a" }, 0, 3_000, "ready"],
+  [{ server: "uvicorn" }, 0, 3_000, "ready"],
+])("a connection to %j with %i calls is, %i ms after one, %s", async (head, open, ms, state) => {
+  const { spread, ready, tend, states } = start();
+  const link = ready();
+  spread.identify(link, new Map(Object.entries(head)));
+  const worker = link.begin();
+  await pass(4_000);
+  worker.end();
+  if (open > 0) link.begin();
+
+  tend(open + 1, ms);
+
+  expect(states()).toEqual([state]);
+});
