@@ -86,3 +86,26 @@ test("a log that keeps up, but writes most entries late, raises a steady alarm",
 
   expect([...shown]).toEqual(["AUDIT_LATE"]);
 });
+
+test("the alarm ends with the last late entry, if no further request comes", async () => {
+  const { world, codes } = startTraffic(10_000, 25, 60_000);
+  await world.runFor(9_000);
+  const during = codes();
+
+  await world.runFor(2_000);
+
+  expect([during, codes()]).toEqual([["AUDIT_LATE"], []]);
+});
+
+test.each([
+  [1_999, []],
+  [2_000, ["AUDIT_LATE"]],
+])("after an outage, an entry that takes %i ms leaves %j", async (tookMs, expected) => {
+  const { world, add, codes } = startTraffic(10_000, 1_000, 60_000);
+  world.after(11_000 - tookMs, () => void add("written at 11 s"));
+  world.after(10_500, () => void add("still queued"));
+
+  await world.runFor(11_500);
+
+  expect(codes()).toEqual(expected);
+});
