@@ -18,3 +18,13 @@ test("what is left of a partition works again, however often its recovery is int
   expect(recovered).toBeGreaterThan(SEEDS.length);
   expect(interruptions).toBeGreaterThan(SEEDS.length);
 });
+
+test.each([120356485, 120356543, 120356559])(
+  "the other partitions are recovered when one has just moved to the lost machines (seed %i)",
+  async (seed) => {
+    const { gone, recovered } = await new RecoverySimulation(seed).run();
+
+    expect(gone).toBe(1);
+    expect(recovered).toBeGreaterThan(0);
+  },
+);

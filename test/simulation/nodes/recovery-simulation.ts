@@ -1,5 +1,5 @@
 import { planRecoveries } from "#cli/operator/plan-recoveries";
-import type { PartitionReply, StatusReply } from "#cluster";
+import type { PartitionReply, ReplicaStatus, StatusReply } from "#cluster";
 import type { ConfState } from "#raft";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
@@ -16,6 +16,8 @@ export interface RecoveryReport {
   readonly events: number;
   /** Partitions that had lost their majority. */
   readonly recovered: number;
+  /** Partitions that had just moved off all the machines that are left. */
+  readonly gone: number;
   /** Times that somebody asked for a recovery which something then interrupted. */
   readonly interruptions: number;
 }
@@ -47,6 +49,9 @@ export class RecoverySimulation {
   readonly #random: SimRandom;
   readonly #cluster: SimCluster;
   readonly #lost = new Set<SimServer>();
+  /** By partition, the surviving copies, if its group had removed them all before the loss. */
+  readonly #formerMembers = new Map<number, readonly number[]>();
+  readonly #gone = new Set<number>();
   #interruptions = 0;
 
   constructor(seed: number, { onLine, threads = 1 }: NodeSimulationOptions = {}) {
@@ -89,18 +94,20 @@ export class RecoverySimulation {
   }
 
   #report(recovered: number): RecoveryReport {
-    return { events: this.#world.eventCount, recovered, interruptions: this.#interruptions };
+    const events = this.#world.eventCount;
+    return { events, recovered, gone: this.#gone.size, interruptions: this.#interruptions };
   }
 
   get #living(): readonly SimServer[] {
     return this.#cluster.servers.filter((server) => !this.#lost.has(server));
   }
 
-  /** Every partition has a leader and, where there are nodes for them, all its replicas. */
+  /** Every partition that is left has a leader and, where there are nodes, all its replicas. */
   async #settled(machines: number): Promise<void> {
     const isSettled = (): boolean =>
       isMetadataLed(this.#living) &&
       this.#cluster.partitionIds.every((partitionId) => {
+        if (this.#gone.has(partitionId)) return true;
         const { voters, votersOutgoing } = this.#membersOf(partitionId) ?? {};
         if (machines < COPIES) return voters !== undefined;
         return voters?.length === COPIES && votersOutgoing?.length === 0;
@@ -133,20 +140,34 @@ export class RecoverySimulation {
       const { firstName } = this.#random.pick(this.#living);
       for (const server of this.#living) if (server.firstName === firstName) this.#lost.add(server);
     }
+    for (const partitionId of this.#cluster.partitionIds) this.#noteFormerMembers(partitionId);
     for (const server of this.#lost) {
       server.crash();
       server.wipe();
     }
   }
 
-  /** Whether every partition has a member on a machine that is there. */
-  #isSomethingLeft(): boolean {
-    const groups = this.#living.flatMap(({ cluster }) => cluster?.groups() ?? []);
-    return this.#cluster.partitionIds.every((partitionId) =>
-      groups.some(
-        ({ group, confState }) => group === partitionId + 1 && confState.voters.length > 0,
-      ),
+  #noteFormerMembers(partitionId: number): void {
+    const { confState } = copiesOf(this.#cluster.servers, partitionId).reduce((newest, copy) =>
+      copy.applied > newest.applied ? copy : newest,
     );
+    const members = [...confState.voters, ...confState.votersOutgoing, ...confState.learners];
+    const left = copiesOf(this.#living, partitionId).map(({ replicaId }) => replicaId);
+    if (!left.some((id) => members.includes(id))) this.#formerMembers.set(partitionId, left);
+  }
+
+  /**
+   * Whether only former members survived, and the table has dropped them, so that their nodes
+   * delete them. A former member that the table still lists has to be recovered.
+   */
+  #isGone({ partitionId, replicas, leaving }: PartitionReply): boolean {
+    const listed = [...replicas, ...leaving].map(({ replicaId }) => replicaId);
+    return this.#formerMembers.get(partitionId)?.every((id) => !listed.includes(id)) ?? false;
+  }
+
+  /** Whether every partition has a copy on a machine that is there. */
+  #isSomethingLeft(): boolean {
+    return this.#cluster.partitionIds.every((id) => copiesOf(this.#living, id).length > 0);
   }
 
   /** The survivor with the newest log goes on alone; its process may end before it is done. */
@@ -175,7 +196,13 @@ export class RecoverySimulation {
     for (;;) {
       for (const server of this.#living) if (server.run === undefined) server.start();
       await this.#world.runFor(NOTICE_MS);
-      const leaderless = await this.#leaderless();
+      const found = await this.#leaderless();
+      for (const partition of found ?? []) {
+        // An attempt to recover changes the table, and must not excuse its own failure.
+        if (recovered.has(partition.partitionId)) continue;
+        if (this.#isGone(partition)) this.#gone.add(partition.partitionId);
+      }
+      const leaderless = found?.filter(({ partitionId }) => !this.#gone.has(partitionId));
       if (leaderless?.length === 0) return recovered.size;
       if (this.#world.nowMs > endMs) throw new Error("Partitions cannot be recovered");
       for (const partition of leaderless ?? []) {
@@ -234,4 +261,11 @@ export class RecoverySimulation {
     const reply = await cluster?.transport.call(target, payload, { timeoutMs: CALL_MS });
     return JSON.parse(new TextDecoder().decode(reply)) as T;
   }
+}
+
+/** Returns the replicas of a partition that have data. One that is about to join has none. */
+function copiesOf(servers: readonly SimServer[], partitionId: number): readonly ReplicaStatus[] {
+  return servers
+    .flatMap(({ cluster }) => cluster?.groups() ?? [])
+    .filter(({ group, confState }) => group === partitionId + 1 && confState.voters.length > 0);
 }
