@@ -63,7 +63,8 @@ export class SummaryReporter implements Reporter {
         else failures.push(failure(nameOf(test), { message: NO_REASON }));
       }
       if (hasFailed && failures.length === failuresBefore) {
-        failures.push(failure(module.relativeModuleId, module.errors()[0]));
+        const [error] = [module, ...module.children.allSuites()].flatMap((each) => each.errors());
+        failures.push(failure(module.relativeModuleId, error));
       }
     }
     if (passed + failures.length === 0 && (this.#isNarrowed || reasons.length === 0)) {
