@@ -13,6 +13,7 @@ import { ServerProcess } from "../../simulation/stored-data/server-process.ts";
 import { serveUpgradeServices } from "../../simulation/stored-data/upgrade-services.ts";
 
 const FIXTURES = fileURLToPath(new URL("../../simulation/stored-data/fixtures", import.meta.url));
+const MINUTE_MS = 60_000;
 
 describe.each(fixtureNames())("the data directory of %s", (name) => {
   const directory = mkdtempSync(join(tmpdir(), "stet-upgrade-"));
@@ -26,7 +27,7 @@ describe.each(fixtureNames())("the data directory of %s", (name) => {
     unpackDirectory(readFileSync(join(FIXTURES, name, "directory.json.gz")), directory);
     const serving = await serveUpgradeServices({ isFixed: true });
     deployment = serving.server;
-    server = await ServerProcess.start(directory);
+    server = await start(MINUTE_MS);
     for (const id of facts.retrying ?? []) await server.whenStatus(id, "backing-off");
     await server.manage("PATCH", `deployments/${facts.deploymentId}`, { uri: serving.url });
   });
@@ -104,11 +105,19 @@ describe.each(fixtureNames())("the data directory of %s", (name) => {
 
   test("is read again after another kill", async () => {
     await server.kill();
-    server = await ServerProcess.start(directory);
+    server = await start(30 * MINUTE_MS);
 
     expect(await attach(facts.queued)).toBe(110);
     expect(await server.call("Counter/ada/add", 1)).toBe(9);
   });
+
+  /** Stored retries are due an hour after the recording, so their node starts before that. */
+  function start(afterMs: number): Promise<ServerProcess> {
+    if (facts.retrying === undefined) return ServerProcess.start(directory);
+    const file = join(FIXTURES, name, "library-facts.json");
+    const { recordedAtMs } = JSON.parse(readFileSync(file, "utf8"));
+    return ServerProcess.start(directory, { clockMs: recordedAtMs + afterMs });
+  }
 
   function attach(invocationId: string): Promise<unknown> {
     return server.get(`restate/invocation/${invocationId}/attach`);
