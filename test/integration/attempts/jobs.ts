@@ -1,4 +1,5 @@
 /** Handlers of the official SDK that count the starts of their steps, and wait for the test. */
+
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
@@ -6,11 +7,12 @@ import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { expect } from "vitest";
 import { eventually } from "#fixtures/eventually";
+import { perFile } from "#fixtures/per-file";
 import { exchange } from "#fixtures/webhooks";
 
 const HOUR = { hours: 1 };
-const starts = new Map<string, number>();
-const gates = new Map<string, PromiseWithResolvers<void>>();
+const starts = perFile(new Map<string, number>());
+const gates = perFile(new Map<string, PromiseWithResolvers<void>>());
 
 export const startsOf = (name: string): number => starts.get(name) ?? 0;
 export const whenStarted = (name: string) => eventually(() => expect(startsOf(name)).toBe(1));
@@ -71,8 +73,8 @@ const jobs = restate.service({
       for (const undo of ["first", "second"]) await context.run(undo, () => undefined);
       return "undone";
     },
-    /** Its step outlasts the inactivity timeout. */
-    long: restate.handlers.handler({ inactivityTimeout: 100 }, (context, name: string) =>
+    /** Its step outlasts the inactivity timeout, and has to start within it. */
+    long: restate.handlers.handler({ inactivityTimeout: 4_000 }, (context, name: string) =>
       shapes.awaited(context, name),
     ),
     /** Its step outlasts the abort timeout too. */

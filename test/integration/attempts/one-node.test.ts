@@ -122,7 +122,7 @@ test("compensations run through if a call is cancelled while its pause waits", a
 
 test("a cancellation reaches a step that has outlasted the inactivity timeout", async () => {
   const id = await begin(node.ingress, "Jobs/long", "cancelled");
-  await sleep(500);
+  await sleep(4_500);
 
   await operate(id, "cancel");
 

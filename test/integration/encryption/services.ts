@@ -62,7 +62,7 @@ const flow = restate.workflow({
 });
 
 /** Invocations whose first attempt has failed. */
-const stumbled = new Set<string>();
+const stumbled = perFile(new Set<string>());
 
 /** Ids of awakeables that handlers wait for. */
 export const waiting = perFile<string[]>([]);

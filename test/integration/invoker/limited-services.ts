@@ -8,7 +8,7 @@ import { perFile } from "#fixtures/per-file";
 export const ledger = perFile<string[]>([]);
 export const countOf = (name: string): number => ledger.filter((each) => each === name).length;
 
-const gates = new Map<string, PromiseWithResolvers<void>>();
+const gates = perFile(new Map<string, PromiseWithResolvers<void>>());
 
 /** A handler that awaits a gate runs until the test opens it. */
 export function gate(name: string): PromiseWithResolvers<void> {

@@ -1,4 +1,5 @@
 /** An encrypted cluster with tokens, full of marked payloads, secrets and names of tenants. */
+
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -12,6 +13,7 @@ import { ROLE_NAMES } from "#core/model/security/role-names";
 import { eventually } from "#fixtures/eventually";
 import { AUDIENCE, startIdentityProvider } from "#fixtures/identity-provider";
 import { NodeProcess } from "#fixtures/node-process";
+import { perFile } from "#fixtures/per-file";
 import { exchange, Receiver } from "#fixtures/webhooks";
 import { listObjects } from "#libraries/client/index";
 import { mark } from "./find-marks.ts";
@@ -63,7 +65,7 @@ export const SECRETS = {
 };
 
 /** What handlers are told of their requests. */
-const seenByHandlers: string[] = [];
+const seenByHandlers: string[] = perFile([]);
 
 async function work(context: restate.ObjectContext, payload: string): Promise<string> {
   seenByHandlers.push(JSON.stringify([...context.request().headers]));

@@ -9,7 +9,7 @@ import { perFile } from "#fixtures/per-file";
 
 export const CALLER_ID = "00f067aa0ba902b7";
 
-const failed = new Set<string>();
+const failed = perFile(new Set<string>());
 
 const stock = restate.object({
   name: "Stock",
