@@ -1,5 +1,5 @@
 // Method: three whole nodes under virtual time, with the default retry policy.
-// `unit/runtime/invoker/culprits/` has the other kinds of crashes, and those that blame no call.
+// `unit/runtime/invoker/retries/suspicion.test.ts` has the other kinds of crashes.
 import { expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
 import { BackedUpBank } from "./nodes/backed-up-bank.ts";
@@ -8,7 +8,7 @@ import type { Handler } from "./nodes/sim-attempt.ts";
 
 const MINUTE = 60_000;
 
-test("a call that crashes its worker is paused despite a failover, and ten others end", async () => {
+test("a call that crashes its worker is named despite a failover, and ten others end", async () => {
   const ledger = { crashes: 0, ends: 0 };
   const task: Handler = async (attempt) => {
     await attempt.run("work", () => bank.deployment.pause(90_000));
@@ -50,19 +50,16 @@ test("a call that crashes its worker is paused despite a failover, and ten other
   await runUntilCrash(3);
   await world.runFor(1_000);
   leaderOf(cluster.servers, 0)?.crash();
-  await world.runFor(5_000);
-  await world.runFor(100_000);
+  await runUntilCrash(5);
+  for (let left = 12; left > 0 && ledger.ends < 10; left--) await world.runFor(MINUTE);
 
-  expect(await view(culprit)).toContain("This invocation crashes its worker");
-  await world.runFor(125_000);
-  expect([ledger.ends, ledger.crashes <= 6]).toEqual([10, true]);
+  expect(ledger.ends).toBe(10);
+  expect(await view(culprit)).toContain("This invocation may crash its worker");
+  expect(await view(culprit)).not.toContain('"paused"');
   expect(bank.conditions).toContain("INVOCATION_CRASHES_WORKER");
 
-  const crashesBefore = ledger.crashes;
-  await world.settle(bank.caller().operate(culprit, "resume"));
-  await world.runFor(1_800);
-  expect(ledger.crashes - crashesBefore).toBe(2);
-  expect(await view(culprit)).not.toContain('"paused"');
-  await world.settle(bank.caller().operate(culprit, "kill"));
+  await world.settle(bank.caller().operate(culprit, "pause"));
   await cluster.recover();
+  await world.runFor(MINUTE);
+  expect(bank.conditions).not.toContain("INVOCATION_CRASHES_WORKER");
 });

@@ -70,7 +70,7 @@ function viewsOf(bank: BackedUpBank) {
 const numbers = (count: number) => [...Array(count).keys()];
 const sorted = (all: readonly number[]) => all.toSorted((a, b) => a - b);
 
-test("an outage leaves only probes in memory and in the log, also after a failover", async () => {
+test("an outage leaves nothing in memory and little in the log, also after a failover", async () => {
   const options = { machines: 3, settings: { nodeCopies: 3, partitionCount: 1 } };
   const { bank, ledger, send, inMemory, counted, view } = await start(options);
   const { world, cluster, deployment } = bank;
@@ -83,11 +83,12 @@ test("an outage leaves only probes in memory and in the log, also after a failov
   await cluster.recover();
   const logged = () => leaderOf(cluster.servers, 0)?.host?.processor(0)?.appliedIndex ?? 0;
   const [triedBefore, loggedBefore] = [deployment.attemptCount, logged()];
-  await world.runFor(20_000);
+  await world.runFor(MINUTE);
 
+  // A hundred calls make their retries, and two that fail together may both count the other as gone.
   const tried = deployment.attemptCount - triedBefore;
   expect(tried).toBeGreaterThan(10);
-  expect(tried).toBeLessThanOrEqual(Math.ceil(CALLS / 3) + 1);
+  expect(tried).toBeLessThanOrEqual(102);
   expect(logged() - loggedBefore).toBeLessThanOrEqual(2 * tried + 2);
   expect(inMemory()).toBeLessThanOrEqual(1);
   expect(Math.abs(counted() - CALLS)).toBeLessThanOrEqual(1);
@@ -134,17 +135,22 @@ test.each([
   expect(deployment.probeCount).toBe(probeCount);
 });
 
-test("stored retries start at the first success of a handler that has failed all calls", async () => {
+test("calls run after a stop of two hours, although the node starts before the worker", async () => {
   const { bank, ledger, send } = await start();
-  ledger.isBroken = true;
-  await send("/Pay/charge/send", 6);
-  await bank.world.runFor(90_000);
-  ledger.isBroken = false;
+  const { world, cluster, deployment } = bank;
+  deployment.faults.isDown = true;
+  await send("/Pay/charge/send", CALLS);
+  await world.runFor(MINUTE);
+  cluster.servers[0]?.crash();
+  await world.runFor(2 * HOUR);
 
-  await send("/Pay/charge/send", 1);
-  await bank.world.runFor(1_000);
+  await cluster.recover();
+  await world.runFor(20_000);
+  expect(bank.conditions).toEqual(["DEPLOYMENT_UNREACHABLE"]);
+  deployment.faults.isDown = false;
+  await world.runFor(3_000);
 
-  expect(sorted(ledger.ends)).toEqual([0, ...numbers(6)]);
+  expect(sorted(ledger.ends)).toEqual(numbers(CALLS));
 });
 
 test("an outage that does not end pauses each call when its policy does", async () => {

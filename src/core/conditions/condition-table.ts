@@ -157,18 +157,18 @@ export const CONDITION_KINDS = {
     meaning: "Running calls repeatedly lose their connection, as when their worker crashes",
     action:
       "Look in the workers' logs for crashes and a lack of memory, and at the timeouts of " +
-      "proxies. Stet retries the calls at different times, and pauses one that causes the crashes",
+      "proxies. Stet retries the calls at different times, and names those that it keeps losing",
     holdsMs: 300_000,
     alertAfter: "5m",
   },
   INVOCATION_CRASHES_WORKER: {
     component: "deployment",
     severity: "warning",
-    meaning: "Stet has paused invocations that crash their worker",
+    meaning: "These invocations keep losing their worker, and may crash it",
     action:
       'Correct the handler or give the worker more memory, and run "stet invocations resume ID", ' +
-      'or end the invocation with "stet invocations kill ID"',
-    holdsMs: 3_600_000,
+      'or stop its retries with "stet invocations pause ID" or "stet invocations kill ID"',
+    holdsMs: 7_200_000,
     alertAfter: "0s",
   },
   DEPLOYMENT_REFUSES: {

@@ -99,10 +99,10 @@ export const ATTEMPT_CODES = {
     advice: "Look at the logs of the nodes at that time; stop nodes with SIGTERM, not SIGKILL",
   },
   CRASHES_WORKER: {
-    meaning: "The worker has ended after each start of this invocation, so Stet has paused it",
+    meaning: "Five or more attempts have lost their worker, which this invocation may crash",
     advice:
       "Look for the cause in the worker's log, such as a lack of memory; correct it and resume " +
-      "the invocation, or kill it",
+      "the invocation, or pause or kill it. Stet retries it ever more rarely, up to hourly",
   },
   ID_TOKEN_FAILED: {
     meaning: "The node got no Google ID token for the deployment, or the deployment refused it",

@@ -34,6 +34,7 @@ export function failureCauseOf({ documentedCode, failure }: AttemptFailure): Fai
     case NODE_LOST.documentedCode:
       return "node-lost";
     case "RT0010":
+    case "CRASHES_WORKER":
       return "connection";
     case "RT0001":
       // Restate has the same code for a lack of memory.

@@ -4,32 +4,21 @@ import type { AttemptFailure } from "./journal/attempt-event.ts";
 
 /** The attempts that an invocation leaves out while its deployment is down for many. */
 export interface SkippedAttempts {
-  /** They count against the retry policy only if the deployment is down for all of their time. */
+  /** They count against the retry policy only for the time in which a node saw the outage. */
   readonly count: number;
   readonly sinceMs: number;
   readonly untilMs: number;
 }
 
-/** The evidence that an invocation crashes its worker. It ends when the journal grows. */
+/** The attempts in a row that have lost their worker. It ends when the journal grows. */
 export interface Suspicion {
-  /** The attempts in a row that have lost their connection. */
   readonly losses: number;
-  /** True if the last attempt got no response from a handler. */
-  readonly isMute: boolean;
-  /** The time of the last loss, and the time from that attempt's start until then. */
   readonly lostAtMs: number;
+  /** The duration of the longest of them, from the second on. */
   readonly lifetimeMs: number;
-  /** The latest trials, and the range of their lifetimes and that of the loss before them. */
-  readonly series: {
-    readonly trials: number;
-    /** Those of them whose worker is known to have ended. */
-    readonly crashes: number;
-    readonly minMs: number;
-    readonly maxMs: number;
-    /** The geometric mean of the spans in which their starts could have fallen. */
-    readonly spanMs: number;
-  };
-  /** The random time of the next attempt, and the end of its window. Both may be 0. */
+  /** Only 0.6.0 reads this field and the following ones. All replicas must store the same row. */
+  readonly isMute: boolean;
+  readonly series: Readonly<Record<"trials" | "crashes" | "minMs" | "maxMs" | "spanMs", number>>;
   readonly trialAtMs: number;
   readonly windowEndMs: number;
 }
@@ -63,7 +52,7 @@ export interface StoredRetry {
   readonly skipped: SkippedAttempts | undefined;
   /** The end of a back-off that is cut short once the deployment is back. It skips no attempt. */
   readonly watchedUntilMs?: number | undefined;
-  /** True if that takes a success of the handler, since the deployment answers with errors. */
+  /** Only 0.6.0 sets this. Such a retry has its own range, and starts at its due time. */
   readonly awaitsSuccess?: boolean | undefined;
   /** True while the invocation waits in the table of retries, and no invoker has it. */
   readonly isQueued: boolean;
@@ -80,12 +69,10 @@ export interface RetryRange {
   readonly name: string;
   readonly service: string;
   readonly deploymentId: DeploymentId | undefined;
-  /** True for the invocations that skip attempts. They start as soon as the deployment is back. */
-  readonly isDown: boolean;
-  /** True for the back-offs that end when their cause is repaired. None is a probe. */
-  readonly isWatched: boolean;
-  /** True if only a call that succeeds shows that repair. */
-  readonly awaitsSuccess: boolean;
+  /** True for the invocations that start as soon as the deployment is back. */
+  readonly waits: boolean;
+  /** True if they skip attempts until then. */
+  readonly skips: boolean;
   readonly isPinned: boolean;
 }
 
@@ -108,8 +95,8 @@ export function retryRangeNameOf(
 export function parseRetryRange(name: string): RetryRange {
   const [kind = "", id, ...service] = name.split("/");
   const deploymentId = (id || undefined) as DeploymentId | undefined;
-  const [isWatched, isPinned] = [kind.startsWith("watched"), kind.endsWith("pinned")];
-  const isDown = kind !== "due" && !isWatched;
-  const kinds = { isDown, isWatched, awaitsSuccess: kind.includes("failing"), isPinned };
-  return { name, service: service.join("/"), deploymentId, ...kinds };
+  const skips = kind === "down" || kind === "pinned";
+  const waits = skips || kind === "watched" || kind === "watched-pinned";
+  const isPinned = kind.endsWith("pinned");
+  return { name, service: service.join("/"), deploymentId, waits, skips, isPinned };
 }

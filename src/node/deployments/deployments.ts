@@ -131,25 +131,29 @@ export class DeploymentClients {
     const unspread = { ...outbound, spreadConnectionsMax: 1 };
     this.post = createPostSender((address) => connect(address, unspread), asking);
     this.#conditions = options.conditions;
+    const observer = withDeploymentConditions(
+      options.conditions,
+      { ...invokerObserver(options.metrics), onReplay: node.onReplay },
+      (id) => schema().deployment(id) !== undefined,
+      options.caches,
+    );
     this.reach = new DeploymentReachability({
       clock: world.clock,
       connecting: () => this.#transports.connecting(),
-      awaited: () => this.invoker.retries.reviewWatched(schema),
-      onReached: (id, sinceMs) => this.invoker.retries.noteBack(id, sinceMs),
+      awaited: () => this.invoker.retries.reviewWaiting(schema),
+      onReached: (id, sinceMs) => this.invoker.retries.outages.noteUp(id, sinceMs, "probe"),
+      onFailed: (id, isAwaited) => {
+        this.invoker.retries.outages.noteDown(id);
+        if (isAwaited) observer.onAwaited(id);
+      },
       probe: (id) => this.#probe(schema().deployment(id), asking),
     });
     this.trials = new ReleaseCallCounter(world.clock);
     this.signsOfLife = new SignsOfLife(world, (id) => this.invoker.streamOf(id));
     this.invoker = createInvoker({
       ...invokerSettings(options),
-      observer: withDeploymentConditions(
-        options.conditions,
-        { ...invokerObserver(options.metrics), onReplay: node.onReplay },
-        (id) => schema().deployment(id) !== undefined,
-        options.caches,
-      ),
+      observer,
       reach: this.reach,
-      probe: (id) => this.#probeWorker(schema().deployment(id), asking),
       tracer: options.tracer,
       trials: this.trials,
       schema,
@@ -175,6 +179,7 @@ export class DeploymentClients {
    */
   follow(schema: SchemaView): void {
     this.#transports.retain(schema);
+    this.invoker.retries.outages.retain((id) => schema.deployment(id) !== undefined);
     for (const [, queue] of this.invoker.queues) queue.wake();
   }
 
@@ -189,9 +194,8 @@ export class DeploymentClients {
   #probe(deployment: ResolvedDeployment | undefined, asking: DeploymentRequestOptions) {
     if (deployment === undefined || deployment.isBuiltIn) return undefined;
     const address = parseDeploymentAddress(deployment.uri);
-    // A request would wait behind the calls of busy handlers.
-    if (address?.scheme === "dial-in")
-      return Promise.resolve(this.dialIns.isConnected(address.host));
+    if (address?.scheme === "dial-in" && !this.dialIns.isConnected(address.host))
+      return Promise.resolve(false);
     const options = { ...asking, timeoutMs: PROBE_TIMEOUT_MS };
     return probeDeployment(this.#transports.of(deployment), deployment, options);
   }
@@ -205,17 +209,6 @@ export class DeploymentClients {
       .allOf(deployment.id)
       .flatMap((transport) => transport.stats().workers?.() ?? [])
       .map((worker) => ({ ...worker, deploymentId: deployment.id }));
-  }
-
-  /** Like `#probe`, but also asks the handlers behind a `stet connect` that is still connected. */
-  async #probeWorker(deployment: ResolvedDeployment | undefined, asking: DeploymentRequestOptions) {
-    // A deployment that was removed has not crashed.
-    if (deployment === undefined) return true;
-    const isReached = (await this.#probe(deployment, asking)) !== false;
-    if (!isReached || parseDeploymentAddress(deployment.uri)?.scheme !== "dial-in")
-      return isReached;
-    const options = { ...asking, timeoutMs: PROBE_TIMEOUT_MS };
-    return await probeDeployment(this.#transports.of(deployment), deployment, options);
   }
 
   /** Returns the queues in which attempts wait for a slot, for memory and for a connection. */

@@ -13,6 +13,8 @@ export interface ReachabilityOptions {
   awaited(): readonly DeploymentId[];
   /** Called when a probe that began at this monotonic time has got an answer. */
   onReached(id: DeploymentId, sinceMs: number): void;
+  /** Called when a probe has failed, and no call has succeeded while it ran. */
+  onFailed(id: DeploymentId, isAwaited: boolean): void;
 }
 
 /** What this node knows of a deployment that it or a peer fails to reach. */
@@ -21,15 +23,13 @@ interface Watched {
   failures: { readonly sinceMs: number; lastMs: number } | undefined;
   /** The end of the last probe or call, if that has reached the deployment. */
   reachedAtMs: number | undefined;
-  /** The end of the first probe that has failed since the deployment was last reached. */
-  downSinceMs?: number | undefined;
   probeAtMs: number;
   isProbing: boolean;
   /** The failed probes in a row during which a majority has reached the deployment. */
   contradictions: number;
 }
 
-/** A probe begins with the second tick after the last one began. */
+/** A probe begins with the second tick after the last one, or with the next if calls wait. */
 const PROBE_INTERVAL_MS = 1_500;
 export const PROBE_TIMEOUT_MS = 1_900;
 /** Fewer failed probes could only have seen the start or the end of an outage before the others. */
@@ -41,7 +41,9 @@ const FAILURE_LASTS_MS = 120_000;
 /** For this long after a good probe, a failed call is not blamed on this node's network. */
 const REACHED_LASTS_MS = 15_000;
 /** The vitals hold this many ids in each list. */
-const WATCHED_MAX = 16;
+const LISTED_MAX = 16;
+/** The calls of further deployments wait until they are due, or another call gets a response. */
+const WATCHED_MAX = 256;
 /** Fewer machines have no majority that could reach what one of them does not. */
 const MACHINES_MIN = 3;
 const NOTHING: ServerVitals = { doubted: [], unreachable: [], reached: [] };
@@ -54,7 +56,7 @@ const NOTHING: ServerVitals = { doubted: [], unreachable: [], reached: [] };
  * *unreachable*, and `judgeFitness` makes it unfit. It probes until it is well, or until no call
  * needs the deployment and no peer reaches it. Without failures, no node sends a probe.
  *
- * The same probes tell the invoker when a deployment is back, in clusters of any size.
+ * The same probes tell the invoker when a deployment is down and back, in clusters of any size.
  */
 export class DeploymentReachability implements DeploymentReach {
   vitals = NOTHING;
@@ -62,6 +64,7 @@ export class DeploymentReachability implements DeploymentReach {
   readonly #watched = new Map<DeploymentId, Watched>();
   #cluster: Pick<Cluster, "fitness" | "membership"> | undefined;
   #connecting: readonly DeploymentId[] = [];
+  #awaited: ReadonlySet<DeploymentId> = new Set();
   /** The deployments that a majority of the machines reaches. */
   #reachedByOthers: ReadonlySet<string> = new Set();
 
@@ -86,12 +89,7 @@ export class DeploymentReachability implements DeploymentReach {
     const watched = this.#watched.size === 0 ? undefined : this.#watched.get(id);
     if (watched === undefined) return;
     watched.reachedAtMs = this.#options.clock.monotonicMs();
-    watched.downSinceMs = undefined;
     watched.contradictions = 0;
-  }
-
-  wasDownAt(id: DeploymentId, timeMs: number): boolean {
-    return (this.#watched.get(id)?.downSinceMs ?? Infinity) <= timeMs;
   }
 
   isReachedElsewhere(id: DeploymentId): ReturnType<DeploymentReach["isReachedElsewhere"]> {
@@ -114,7 +112,8 @@ export class DeploymentReachability implements DeploymentReach {
     this.#connecting = connecting;
     const asked = new Set(peers.flatMap(({ vitals }) => vitals.doubted) as DeploymentId[]);
     for (const id of asked) this.#entryOf(id);
-    for (const id of this.#options.awaited()) this.watch(id);
+    this.#awaited = new Set(this.#options.awaited());
+    for (const id of this.#awaited) this.watch(id);
     if (this.#watched.size === 0) return;
     const hasReached = (id: string, nodes: readonly { readonly nodeId: number }[]) =>
       peers.some(
@@ -152,21 +151,23 @@ export class DeploymentReachability implements DeploymentReach {
     if (watched.failures === undefined && !isAsked) {
       if (nowMs - (reachedAtMs ?? -Infinity) >= REACHED_LASTS_MS) this.#watched.delete(id);
     } else if (!watched.isProbing && nowMs >= watched.probeAtMs) {
-      watched.probeAtMs = nowMs + PROBE_INTERVAL_MS;
+      const isUrgent = this.#awaited.has(id) && !isContradicted;
+      watched.probeAtMs = isUrgent ? nowMs : nowMs + PROBE_INTERVAL_MS;
       void this.#probe(id, watched, isContradicted);
     }
   }
 
   async #probe(id: DeploymentId, watched: Watched, isContradicted: boolean): Promise<void> {
-    const { clock, onReached } = this.#options;
+    const { clock, onReached, onFailed } = this.#options;
     const startedAtMs = clock.monotonicMs();
     watched.isProbing = true;
     // A node that cannot send the probe, for lack of the registry or a key, has nothing to tell.
     const isReached = await (async () => await this.#options.probe(id))().catch(() => undefined);
     watched.isProbing = false;
     if (isReached === undefined) this.#watched.delete(id);
+    if (isReached === false && (watched.reachedAtMs ?? -Infinity) < startedAtMs)
+      onFailed(id, this.#awaited.has(id) && !isContradicted);
     watched.reachedAtMs = isReached ? clock.monotonicMs() : undefined;
-    watched.downSinceMs = isReached ? undefined : (watched.downSinceMs ?? clock.monotonicMs());
     if (isReached) onReached(id, startedAtMs);
     watched.contradictions = isReached === false && isContradicted ? watched.contradictions + 1 : 0;
     // The others may stop to ask before this node is well.
@@ -176,7 +177,9 @@ export class DeploymentReachability implements DeploymentReach {
 
   #publish(): void {
     const idsOf = (isListed: (watched: Watched) => boolean) =>
-      [...this.#watched].flatMap(([id, watched]) => (isListed(watched) ? id : []));
+      [...this.#watched]
+        .flatMap(([id, watched]) => (isListed(watched) ? id : []))
+        .slice(0, LISTED_MAX);
     const nowMs = this.#options.clock.monotonicMs();
     const isFresh = (atMs = -Infinity) => nowMs - atMs < 2 * PROBE_INTERVAL_MS + PROBE_TIMEOUT_MS;
     this.vitals = {

@@ -24,8 +24,15 @@ const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([
 const ATTEMPTS_MANY = 20;
 /** The condition follows this many such invocations. When they end, another failure raises it. */
 const FOLLOWED_MAX = 1_000;
+const UNANSWERED_CODES: ReadonlySet<string | undefined> = new Set(["RT0006", "RT0023"]);
 const TEXT_LENGTH_MAX = 200;
+const UNANSWERED = "it does not answer GET /health";
 const REMOVED = "it was removed; pause what has begun there, and resume it on another one. ";
+
+export interface DeploymentObserver extends InvokerObserver {
+  /** Called when a probe fails while calls wait for the deployment, and may make no attempts. */
+  onAwaited(deployment: DeploymentId): void;
+}
 
 /**
  * Wraps an invoker observer: forwards all events to it, and also reports or clears conditions of
@@ -36,12 +43,12 @@ export function withDeploymentConditions(
   observer: InvokerObserver,
   isRegistered: (deployment: DeploymentId) => boolean = () => true,
   caches?: DecryptedContentCaches,
-): InvokerObserver {
+): DeploymentObserver {
   /**
-   * Deployments that are unreachable or refuse requests. While this set is empty, a successful
-   * attempt has no health condition to clear.
+   * Deployments that are unreachable or refuse requests, with their last failure to reach them.
+   * While this is empty, a successful attempt has no health condition to clear.
    */
-  const unhealthy = new Set<string>();
+  const unhealthy = new Map<string, string>();
   /** Invocations that keep failing, with their partitions, by deployment. */
   const keepFailing = new Map<string, Map<InvocationId, number>>();
   const refusing = new Set<string>();
@@ -78,17 +85,18 @@ export function withDeploymentConditions(
     // A worker that crashes has taken the call, so it was reachable.
     const code = isCrash ? undefined : CODES.get(cause?.documentedCode);
     // An outcome that is not in `CODES`, even a failure, shows that the deployment has responded,
-    // unless the node itself could not start the attempt.
-    if (code === undefined && cause?.documentedCode !== "RT0006") noteAnswer(deploymentId);
+    // unless the node itself could not start the attempt, or a proxy may have sent the 503.
+    if (code === undefined && !UNANSWERED_CODES.has(cause?.documentedCode))
+      noteAnswer(deploymentId);
     if (cause === undefined) return;
     const removed = isRegistered(deploymentId) ? "" : REMOVED;
     const text = removed + cause.failure.message.slice(0, TEXT_LENGTH_MAX);
     if (code !== undefined) {
-      unhealthy.add(deploymentId);
+      unhealthy.set(deploymentId, code === "DEPLOYMENT_UNREACHABLE" ? text : UNANSWERED);
       if (code === "DEPLOYMENT_REFUSES") refusing.add(deploymentId);
       conditions.report(code, { ...subject, detail: text });
     }
-    if (attempt.attempt >= ATTEMPTS_MANY && attempt.isTransient && !attempt.isProbing) {
+    if (attempt.attempt >= ATTEMPTS_MANY && attempt.isTransient) {
       const detail = `${attempt.invocationId}, attempt ${attempt.attempt}: ${text}`;
       conditions.report("INVOCATIONS_KEEP_FAILING", { ...subject, detail });
       const known = keepFailing.get(deploymentId) ?? new Map<InvocationId, number>();
@@ -98,9 +106,14 @@ export function withDeploymentConditions(
   };
   return {
     ...observer,
+    onAwaited: (deployment) => {
+      const detail = unhealthy.get(deployment) ?? UNANSWERED;
+      unhealthy.set(deployment, detail);
+      conditions.report("DEPLOYMENT_UNREACHABLE", { deployment, detail });
+    },
     onLeft: (invocationId) => {
       observer.onLeft?.(invocationId);
-      crashes.onLeft(invocationId);
+      crashes.forget(invocationId);
       forget(invocationId);
     },
     onPartitionLeft: (partitionId) => {

@@ -6,11 +6,10 @@ import type {
   Future,
   InvocationId,
   InvocationTarget,
-  SkippedAttempts,
-  Suspicion,
+  StoredRetry,
 } from "#core/model/index";
+import { retryInPresent } from "#core/state-machine/commands/rewind-times";
 import type { RetryPolicy } from "#runtime/schema/index";
-import type { Finding } from "./culprits/suspicion.ts";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { AttemptTrace } from "./execution/attempt-tracer.ts";
@@ -28,6 +27,21 @@ import type { IntrusiveQueue } from "./queues/intrusive-queue.ts";
 import type { SlotWaiter } from "./queues/slot-quota.ts";
 import { DEFAULT_RETRY_POLICY } from "./retries/retry-policy.ts";
 import type { RetryQueue } from "./retries/retry-queue.ts";
+
+const NO_RETRY: StoredRetry = {
+  attemptCount: 0,
+  budgetUsed: 0,
+  failuresSinceEntry: 0,
+  rejectionCount: 0,
+  failingSinceMs: 0,
+  lastStartAtMs: 0,
+  deploymentId: undefined,
+  server: undefined,
+  dueAtMs: undefined,
+  cause: undefined,
+  skipped: undefined,
+  isQueued: false,
+};
 
 export interface ActiveInvocationDriver {
   startAttempt(active: ActiveInvocation): void;
@@ -47,7 +61,7 @@ export interface ActiveInvocationDriver {
  * | `backing-off` | waits for the time of the retry, or is held back   | `following`             |
  * | `over`        | its last report is made, or it was aborted         |                         |
  *
- * A long back-off ends the object too. `retries/stored-retry.ts` stores what outlasts an attempt.
+ * A long back-off ends the object too. Its partition stores `retry`.
  */
 export class ActiveInvocation implements Deadline, SlotWaiter {
   readonly #driver: ActiveInvocationDriver;
@@ -67,31 +81,10 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
 
   /** Attempts so far, the current one included. */
   attemptCount = 0;
-  /** Failed attempts that count against the retry policy. */
-  budgetUsed = 0;
-  /** Failed attempts since the last journal entry was stored. */
-  failuresSinceEntry = 0;
-  /** Those of them that ended without the SDK's word while a step ran. */
-  lostCount = 0;
-  /** True once a missed ping has ended an attempt. Later attempts outlast missed pings. */
-  isPatient = false;
-  suspicion: Suspicion | undefined;
-  /** What the last failure has shown of a suspect. Undefined unless it was a loss. */
-  lastFinding: Finding | undefined;
-  /** True if probes have reached the deployment just before the current attempt. */
-  wasWorkerUp = false;
+  #retry = NO_RETRY;
   /** True from a failed attempt until a later attempt gets past the point of that failure. */
   isFailing = false;
-  /** Start time of the first attempt in the current series of failures. */
-  failingSinceMs: number | undefined;
   retryPolicy: RetryPolicy = DEFAULT_RETRY_POLICY;
-  /** Back-off errors (such as 429) in the current series of failures. */
-  rejectionCount = 0;
-  skipped: SkippedAttempts | undefined;
-  /** The end of a back-off that is cut short once the deployment is back. */
-  watchedUntilMs: number | undefined;
-  /** True if that takes a success of the handler, since the deployment answers with errors. */
-  awaitsSuccess = false;
   /** True if the last back-off was long, and an unfinished upgrade has kept it in memory. */
   hasUnstoredRetry = false;
   /** True if a test has cut this attempt's connection, so that its failure does not count. */
@@ -137,7 +130,6 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   nextRetryAtMs: number | undefined;
   lastDeploymentId: DeploymentId | undefined;
   lastServer: string | undefined;
-  lastFailure: AttemptFailure | undefined;
   lastAwaitingOn: Future | undefined;
   /** Operations that arrived while the journal was being read, to run once the stream is open. */
   pendingCalls: ((stream: AttemptStream) => void)[] = [];
@@ -168,6 +160,58 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
 
   get partitionId(): number {
     return this.host.partitionId;
+  }
+
+  /** The counts and the plan that the last failure has left. */
+  get retry(): StoredRetry {
+    return this.#retry;
+  }
+
+  get lastFailure(): AttemptFailure | undefined {
+    return this.#retry.cause;
+  }
+
+  /** Continues from a stored retry. Returns true if the invocation has to back off first. */
+  restoreRetry({ retry: stored, grant, renewedFrom }: InvocationHandover, nowMs: number): boolean {
+    if (stored === undefined) return false;
+    const retry = retryInPresent(stored, nowMs);
+    this.#retry = retry;
+    this.attemptCount = retry.attemptCount;
+    this.lastStartAtMs = retry.lastStartAtMs;
+    this.lastDeploymentId = retry.deploymentId;
+    this.lastServer = retry.server;
+    this.isFailing = retry.dueAtMs !== undefined;
+    if ((retry.dueAtMs ?? 0) <= nowMs || (grant ?? renewedFrom) !== undefined) return false;
+    this.nextRetryAtMs = retry.dueAtMs;
+    return true;
+  }
+
+  /** Returns the retry with the facts of the attempt that has just failed. */
+  retryOfAttempt(): StoredRetry {
+    const lastStartAtMs = Math.floor(this.lastStartAtMs ?? 0);
+    return {
+      ...this.#retry,
+      attemptCount: this.attemptCount,
+      lastStartAtMs,
+      deploymentId: this.lastDeploymentId,
+      server: this.lastServer,
+      failingSinceMs: this.isFailing ? this.#retry.failingSinceMs : lastStartAtMs,
+      rejectionCount: this.isFailing ? this.#retry.rejectionCount : 0,
+      dueAtMs: undefined,
+    };
+  }
+
+  noteFailure(retry: StoredRetry): void {
+    this.#retry = retry;
+    this.isFailing = true;
+    this.isInterrupted = false;
+    this.nextRetryAtMs = retry.dueAtMs;
+  }
+
+  /** The results of steps also change the number of back-off errors in a row. */
+  noteRejections(rejectionCount: number): void {
+    if (rejectionCount !== this.#retry.rejectionCount)
+      this.#retry = { ...this.#retry, rejectionCount };
   }
 
   /** Starts an attempt. `SlotQuota` calls this when it grants the invocation a concurrency slot. */
@@ -212,7 +256,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** Hides the handler's failures, since the encryption key of the invocation was destroyed. */
   forgetContents(): void {
     this.#hidesFailures = true;
-    this.lastFailure = undefined;
+    this.#retry = { ...this.#retry, cause: undefined };
   }
 
   /** Ends the invocation. `status` keeps showing its last phase. */
@@ -235,7 +279,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   noteEnd(result: AttemptResult | "abandoned", cause?: AttemptFailure, next?: FailureAction): void {
     this.trace?.end(result, cause);
     this.trace = undefined;
-    const sinceMs = (this.isFailing ? this.failingSinceMs : this.lastStartAtMs) ?? 0;
+    const sinceMs = (this.isFailing ? this.#retry.failingSinceMs : this.lastStartAtMs) ?? 0;
     this.trial?.end(result, next && { next, sinceMs });
     this.trial = undefined;
   }
@@ -256,7 +300,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
       lastFailure: this.#hidesFailures ? undefined : this.lastFailure,
       lastAwaitingOn: this.stream?.awaitingOn ?? this.lastAwaitingOn,
       isFailing: this.isFailing ? true : undefined,
-      failingSinceMs: this.isFailing ? this.failingSinceMs : undefined,
+      failingSinceMs: this.isFailing ? this.#retry.failingSinceMs : undefined,
     };
   }
 

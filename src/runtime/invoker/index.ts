@@ -6,7 +6,6 @@
  * journal order, and must call `attemptFailureRecorded` before a retry can start.
  */
 
-export { CRASHES_WORKER } from "./culprits/examine-loss.ts";
 export { DialIns } from "./dial-in/dial-ins.ts";
 export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
@@ -65,6 +64,7 @@ export { WORK_STATES } from "./queues/deployment-work.ts";
 export type { InvokerLimits } from "./resource-limits.ts";
 export { INVOKER_LIMITS, MESSAGE_OVERHEAD_BYTES } from "./resource-limits.ts";
 export { parseRetryAfter } from "./retries/retry-after.ts";
+export { CRASHES_WORKER } from "./retries/suspicion.ts";
 export { checkedDnsLookupOption } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";

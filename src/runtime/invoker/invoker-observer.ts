@@ -20,10 +20,8 @@ export interface FinishedAttempt {
   readonly durationMs: number;
   /** The failure may be retried. */
   readonly isTransient: boolean;
-  /** The call probes its deployment during one back-off, which makes many quick attempts. */
-  readonly isProbing?: boolean;
-  /** The call has repeatedly lost the connection to a worker that had taken it. */
-  readonly isSuspect?: boolean;
+  /** Set if the call has lost its worker again. It counts the losses. */
+  readonly losses?: number | undefined;
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
   /** Number of the attempt since the invoker received the invocation, from 1. */

@@ -29,8 +29,6 @@ export interface DeploymentReach {
   noteSuccess(id: DeploymentId): void;
   /** Probes a deployment until it answers, also where no other node can be asked. */
   watch(id: DeploymentId): void;
-  /** True if no probe or call has got through since a probe failed, before this monotonic time. */
-  wasDownAt(id: DeploymentId, timeMs: number): boolean;
   /** Returns `maybe` while the other nodes have yet to answer, and undefined if none is asked. */
   isReachedElsewhere(id: DeploymentId): "yes" | "maybe" | "no" | undefined;
 }
@@ -77,8 +75,6 @@ export interface InvokerOptions {
    */
   readonly countsAppliedReports?: boolean;
   readonly reach?: DeploymentReach;
-  /** Resolves with whether a deployment answers, without running a handler. Never rejects. */
-  readonly probe?: (id: DeploymentId) => Promise<boolean> | undefined;
   readonly observer?: InvokerObserver;
   readonly tracer?: AttemptTracer | undefined;
   /** Counts the outcomes on both sides of running gradual releases. */

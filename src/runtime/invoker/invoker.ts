@@ -10,7 +10,6 @@ import type {
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
-import { Incidents } from "./culprits/incidents.ts";
 import { Deadlines } from "./deadlines.ts";
 import { AbandonedAttempts } from "./execution/abandoned-attempts.ts";
 import { AttemptStarter } from "./execution/attempt-starter.ts";
@@ -50,15 +49,13 @@ import { StoredQueues } from "./queues/stored-queues.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./resource-limits.ts";
 import {
   concludeFailedAttempt,
-  type FailedAttempt,
   type FailureContext,
   lateRetryReportOf,
-} from "./retries/after-failure.ts";
-import { examineFailure } from "./retries/examine-failure.ts";
+} from "./retries/conclude-failure.ts";
+import { asInterruption, examineFailure, type FailedAttempt } from "./retries/examine-failure.ts";
 import { FailureLog } from "./retries/failure-log.ts";
 import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
 import { RetryQueues } from "./retries/retry-queues.ts";
-import { restoreRetry } from "./retries/stored-retry.ts";
 
 /** Interval between two checks of whether an invocation suspected of a crash can run alone. */
 const SUSPECT_POLL_MS = 500;
@@ -88,7 +85,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #starter: AttemptStarter;
   readonly #abandoned = new AbandonedAttempts();
   readonly #environment: AttemptStreamDependencies;
-  readonly #shared: Omit<FailureContext, "isLimited" | "isCarried">;
+  readonly #shared: Omit<FailureContext, "isLimited">;
   readonly #repeated = new RepeatedSuspensions();
 
   constructor(options: InvokerOptions) {
@@ -120,8 +117,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       },
     });
     const log = new FailureLog(options.logger, options.clock, options.scheduler);
-    const incidents = new Incidents(options, deadlines);
-    this.#shared = { heldRetriesMax, options, log, incidents, retries: this.retries };
+    this.#shared = { heldRetriesMax, options, log, retries: this.retries };
     const { clock, suspects, features = ALL_FLOW_FEATURES } = options;
     const resolver = new CallResolver({ ...options, features });
     const silent = new IntrusiveQueue<AttemptStream>();
@@ -134,10 +130,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       suspects,
       observer: this.#observer,
       silent,
-      onResponse: (id) => {
-        const { gatewayErrors } = this.retries;
-        if (!gatewayErrors.isEmpty) gatewayErrors.end(this.#invocations.get(id)?.lastDeploymentId);
-      },
+      onResponse: ({ deploymentId, startedAtMs }) =>
+        this.retries.outages.noteUp(deploymentId, startedAtMs, "call"),
       countsAppliedReports: options.countsAppliedReports ?? false,
       hidesMessages: options.hidesMessages ?? false,
     };
@@ -148,7 +142,6 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       environment: this.#environment,
       calls: new AttemptRequestBuilder(options),
       preemption: this.#preemption,
-      incidents,
       resolveCommand: (command, caller, beside) => resolver.resolve(command, caller, beside),
       ownerOf: (active) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
@@ -177,7 +170,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else this.retries.track(active, handover.renewedFrom);
     if (handover.grant !== undefined) this.#limitsOf(active).take(handover.grant);
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
-    const waits = restoreRetry(active, handover, this.#options.clock.nowMs());
+    const waits = active.restoreRetry(handover, this.#options.clock.nowMs());
     if (waits) this.#awaitStoredRetry(active, handover);
     else if (handover.mustAsk === true) this.#askLimits(active);
     else if (delayMs === 0) this.#makeReady(active);
@@ -408,7 +401,6 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     }
     this.#deadlines.close();
     this.#shared.log.close();
-    this.#shared.incidents.close();
   }
 
   busyHandlers(partitionId: number): readonly InvocationId[] {
@@ -514,27 +506,23 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.stopping.noteDuration(active, outcome.kind !== "failed");
     if (outcome.kind === "failed") {
       observeCutOff(this.#options, stream, outcome.cause);
-      const fail = (failed: FailedAttempt) => this.#fail(active, events, failed);
-      examineFailure(active, { stream, outcome }, this.#failureContextOf(active), fail);
+      const durationMs = this.#options.clock.monotonicMs() - active.startedAtMs;
+      const failed = examineFailure(stream, outcome, durationMs);
+      this.#fail(active, events, active.isInterrupted ? asInterruption(failed) : failed);
       return;
     }
     events.push(finalEventOf(outcome));
-    observeAttemptEnd(this.#options, active, attemptResultOf(outcome), failureActionOf(outcome));
+    const next = failureActionOf(outcome);
+    observeAttemptEnd(this.#options, active, attemptResultOf(outcome), { next });
     this.#report(active, events, "over");
     this.retries.noteAnswer(active);
-    if (outcome.kind === "ended") this.retries.noteEnded(active);
-  }
-
-  #failureContextOf(active: ActiveInvocation): FailureContext {
-    const isCarried = this.carried.has(active.invocationId);
-    return { ...this.#shared, isCarried, isLimited: this.#isLimited(active) };
   }
 
   #fail(active: ActiveInvocation, events: AttemptEvent[], failed: FailedAttempt): void {
-    const context = this.#failureContextOf(active);
+    const context = { ...this.#shared, isLimited: this.#isLimited(active) };
     const next = concludeFailedAttempt(active, events, failed, context);
     // The leader makes the retry of a carried attempt, from the counts in this report.
-    this.#report(active, events, context.isCarried || next === "exhausted" ? "over" : next);
+    this.#report(active, events, this.carried.has(active.invocationId) ? "over" : next);
   }
 
   /** Reports the end of an attempt, and frees its slot without waiting for the host. */

@@ -19,7 +19,7 @@ export interface NodeInvoker extends Invoker {
     StoredQueues,
     "beginPass" | "wantsMore" | "endPass" | "hasNewQueue" | "setReader" | "wake" | "isOwnGrant"
   >;
-  readonly retries: Pick<RetryQueues, "offer" | "remove" | "reviewWatched" | "noteBack">;
+  readonly retries: Pick<RetryQueues, "offer" | "remove" | "reviewWaiting" | "outages">;
   /** The queues in which attempts wait for a slot or for memory. */
   readonly queues: readonly NamedQueue[];
   /**

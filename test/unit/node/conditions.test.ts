@@ -170,20 +170,17 @@ describe("a deployment", () => {
     expect(heard).toHaveLength(2);
   });
 
-  test("that crashes is not unreachable, and names each paused call until it is killed", () => {
+  test("that crashes is not unreachable, and names the calls with most losses until they leave", () => {
     const { conditions, reported } = listen();
     const observer = withDeploymentConditions(conditions, {});
     const ids = [...Array(7).keys()].map((n) => `inv_${n}` as FinishedAttempt["invocationId"]);
-    const lose = (invocationId: FinishedAttempt["invocationId"], code: string) =>
-      observer.onAttemptFinished?.(0, { ...failed(code), invocationId, isSuspect: true });
+    const lose = (invocationId: FinishedAttempt["invocationId"], code: string, losses = 2) =>
+      observer.onAttemptFinished?.(0, { ...failed(code), invocationId, losses });
 
     for (const id of ids) lose(id, "RT0010");
     expect(reported()).toEqual({ WORKERS_KEEP_CRASHING: [{ deployment: "dp_1" }] });
-    for (const id of ids) {
-      lose(id, "CRASHES_WORKER");
-      observer.onLeft?.(id);
-    }
-    const detail = "inv_2, inv_3, inv_4, inv_5, inv_6 and 2 more";
+    for (const [index, id] of ids.entries()) lose(id, "CRASHES_WORKER", 5 + index);
+    const detail = "inv_6, inv_5, inv_4, inv_3, inv_2 and 2 more";
     expect(reported()).toEqual({ INVOCATION_CRASHES_WORKER: [{ deployment: "dp_1", detail }] });
     for (const id of ids.slice(1)) observer.onLeft?.(id);
     observer.onPartitionLeft?.(1);
@@ -192,6 +189,24 @@ describe("a deployment", () => {
     observer.onPartitionLeft?.(0);
 
     expect(reported()).toEqual({});
+  });
+
+  test("for which calls wait without attempts is unreachable, with its last failure", () => {
+    const { conditions, reported } = listen();
+    const observer = withDeploymentConditions(conditions, {});
+    const details = [undefined, "RT0010", "RT0023"].map((code) => {
+      if (code !== undefined) observer.onAttemptFinished?.(0, failed(code));
+      observer.onAwaited("dp_1" as never);
+      return reported();
+    });
+    observer.onAttemptFinished?.(0, failed("RT0007"));
+
+    expect([...details, reported()]).toEqual([
+      ...["it does not answer GET /health", "No", "No"].map((detail) => ({
+        DEPLOYMENT_UNREACHABLE: [{ deployment: "dp_1", detail }],
+      })),
+      {},
+    ]);
   });
 
   test("that was removed is said to be, with what helps its invocations", () => {

@@ -20,6 +20,7 @@ test("a node that cannot send a probe goes on, and answers once it can", async (
     connecting: () => [],
     awaited: () => [],
     onReached: () => undefined,
+    onFailed: () => undefined,
     probe: () => probes.shift()?.(),
   });
   for (const reached of [[], [], ["dp_1"]]) {
@@ -29,28 +30,27 @@ test("a node that cannot send a probe goes on, and answers once it can", async (
   }
 });
 
-test("a deployment was down only for attempts after a failed probe and before a success", async () => {
-  const id = "dp_1" as DeploymentId;
-  let [nowMs, isUp] = [0, true];
-  const reachedAtMs: number[] = [];
+test("twenty deployments for which calls wait are probed every second", async () => {
+  const ids = Array.from({ length: 20 }, (_, index) => `dp_${index}` as DeploymentId);
+  let nowMs = 0;
+  const seen: string[] = [];
   const reach = new DeploymentReachability({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
     connecting: () => [],
-    awaited: () => [id],
-    onReached: (_, sinceMs) => reachedAtMs.push(sinceMs),
-    probe: async () => isUp,
+    awaited: () => ids,
+    onReached: (id, sinceMs) => id === "dp_19" && seen.push(`up at ${sinceMs}`),
+    onFailed: (id, isAwaited) => id === "dp_19" && isAwaited && seen.push(`down at ${nowMs}`),
+    probe: async () => nowMs === 2_000,
   });
   const alone = { membership: { self: NODES[0], nodes: () => [NODES[0]] } } as unknown as Cluster;
-  const probe = async (answer: boolean) => {
-    [nowMs, isUp] = [nowMs + 2_000, answer];
-    reach.tick(alone);
-    await new Promise((resolve) => setImmediate(resolve));
-    return [reach.wasDownAt(id, nowMs - 1), reach.wasDownAt(id, nowMs)];
-  };
 
-  expect(await probe(true)).toEqual([false, false]);
-  expect(await probe(false)).toEqual([false, true]);
-  expect(await probe(false)).toEqual([true, true]);
-  expect(await probe(true)).toEqual([false, false]);
-  expect(reachedAtMs).toEqual([2_000, 8_000]);
+  for (nowMs = 1_000; nowMs <= 4_000; nowMs += 1_000) {
+    reach.tick(alone);
+    // A call that succeeds meanwhile outweighs the probe.
+    if (nowMs === 3_000) reach.noteSuccess("dp_19" as DeploymentId);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  expect(seen).toEqual(["down at 1000", "up at 2000", "down at 4000"]);
+  expect(reach.vitals.doubted).toHaveLength(16);
 });

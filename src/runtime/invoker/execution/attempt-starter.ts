@@ -4,12 +4,11 @@ import type { ActiveInvocation } from "../active-invocation.ts";
 import { type Attempt, createAttempt, type ResolveCommand } from "../attempt/attempt.ts";
 import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import { findUnfinishedSteps, UnfinishedStepSearch } from "../attempt/own-steps.ts";
-import type { Incidents } from "../culprits/incidents.ts";
 import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import { confirmLeadForOldGrant } from "../limits/late-grants.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
-import type { FailedAttempt } from "../retries/after-failure.ts";
+import type { FailedAttempt } from "../retries/examine-failure.ts";
 import type { TransportRequest } from "../transport/transport.ts";
 import {
   type AttemptPlan,
@@ -33,14 +32,10 @@ export interface AttemptStarterOptions {
   readonly environment: AttemptStreamDependencies;
   readonly calls: AttemptRequestBuilder;
   readonly preemption: SlotPreemption;
-  readonly incidents: Incidents;
   readonly resolveCommand: ResolveCommand;
   /** Returns the listener for the events of an invocation's stream. */
   ownerOf(active: ActiveInvocation): AttemptOwner;
-  /**
-   * Called if an attempt fails without a stream. Such failures do not count in the retry count that
-   * the SDK gets.
-   */
+  /** Called if an attempt fails before its request is sent. */
   onFailed(active: ActiveInvocation, failed: FailedAttempt): void;
 }
 
@@ -68,20 +63,6 @@ export class AttemptStarter {
     active.phase = "starting";
     active.attemptCount++;
     active.lastStartAtMs = clock.nowMs();
-    active.wasWorkerUp = false;
-    const { suspicion, skipped, lastDeploymentId: id, attemptCount } = active;
-    // A failure without a response shows a crash only if the deployment was up just before.
-    const isUp = suspicion?.isMute && !skipped && id && this.#parts.incidents.isUp(id);
-    if (!isUp) this.#admit(active);
-    else
-      void isUp.then((wasUp) => {
-        if (active.phase !== "starting" || active.attemptCount !== attemptCount) return;
-        active.wasWorkerUp = wasUp;
-        this.#admit(active);
-      });
-  }
-
-  #admit(active: ActiveInvocation): void {
     active.pendingCalls.length = 0;
     active.memory = this.#parts.environment.replays.admit(active);
     if (active.memory === undefined) this.#begin(active);
@@ -157,8 +138,8 @@ export class AttemptStarter {
     if (!planned.ok) {
       if (planned.retryPolicy !== undefined) active.retryPolicy = planned.retryPolicy;
       this.#parts.onFailed(active, {
+        origin: "registry",
         cause: planned.cause,
-        retryDelayMs: undefined,
         neverStarted: true,
       });
       return;
@@ -210,15 +191,15 @@ export class AttemptStarter {
       target: input.target,
       traceParent: active.traceParent,
       number: active.attemptCount,
-      lostCount: active.lostCount,
-      isPatient: active.isPatient,
+      lostCount: active.retry.lostCount ?? 0,
+      isPatient: active.retry.isPatient ?? false,
       refusedPermits: active.limits?.grant?.refusedPermits,
     });
     const replay = encodeReplay(active.invocationId, input, {
       version,
       libraryOrder: plan.libraryOrder,
       state,
-      retryCount: active.failuresSinceEntry,
+      retryCount: active.retry.failuresSinceEntry,
       nowMs: this.#options.clock.nowMs(),
     });
     const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
@@ -295,7 +276,9 @@ export class AttemptStarter {
     active.stream?.close();
     active.stream = undefined;
     const cause = attemptFailureOf("RT0006", `error when starting the attempt: ${message}`);
-    this.#parts.onFailed(active, { cause, retryDelayMs: undefined, neverStarted });
+    // With a stream, the reads have succeeded, and the deployment's settings are at fault.
+    const origin = neverStarted ? "node" : "registry";
+    this.#parts.onFailed(active, { origin, cause, neverStarted });
   }
 }
 

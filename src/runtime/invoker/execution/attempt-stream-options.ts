@@ -38,7 +38,7 @@ export interface AttemptStreamDependencies {
   readonly countsAppliedReports: boolean;
   readonly hidesMessages: boolean;
   /** Called for the head of each response that is no gateway error. */
-  onResponse(invocationId: InvocationId): void;
+  onResponse(attempt: AttemptStreamOptions): void;
 }
 
 export interface AttemptStreamOptions {

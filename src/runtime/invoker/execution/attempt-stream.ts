@@ -97,8 +97,8 @@ export class AttemptStream
   errorCode: TransportError["code"] | undefined;
   /** True if the attempt failed so early that its handler cannot have run. */
   neverStarted = false;
-  /** The response has status 502 or 503, with which a proxy reports that its backend is down. */
-  isGatewayError = false;
+  /** The response's status, if it is one with which a proxy reports a failure of its backend. */
+  gatewayStatus: number | undefined;
   onGone: (() => void) | undefined;
 
   constructor(parts: AttemptStreamOptions, environment: AttemptStreamDependencies) {
@@ -302,8 +302,8 @@ export class AttemptStream
     const { clock, observer } = this.#environment;
     observer.onResponseHead?.(status, this.options.mode);
     this.server = headers.get("x-restate-server");
-    this.isGatewayError = status === 502 || status === 503;
-    if (!this.isGatewayError) this.#environment.onResponse(this.#invocationId);
+    if (status >= 502 && status <= 504) this.gatewayStatus = status;
+    else this.#environment.onResponse(this.options);
     this.#advanceAndSettle({
       kind: "head",
       status,

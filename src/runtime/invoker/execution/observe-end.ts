@@ -13,7 +13,7 @@ export function observeAttemptEnd(
   { observer, clock, reach }: InvokerOptions,
   active: ActiveInvocation,
   result: AttemptResult,
-  next?: FailureAction,
+  { next, losses }: { next?: FailureAction | undefined; losses?: number | undefined },
 ): void {
   const cause = result === "failed" ? active.lastFailure : undefined;
   active.noteEnd(result, cause, next);
@@ -25,8 +25,7 @@ export function observeAttemptEnd(
     result,
     durationMs,
     isTransient: next === "retry",
-    isProbing: active.skipped?.count === 0,
-    isSuspect: cause !== undefined && active.lastFinding !== undefined,
+    losses,
     invocationId,
     deploymentId,
     attempt,

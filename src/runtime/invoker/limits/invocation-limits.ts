@@ -134,10 +134,13 @@ export class InvocationLimits implements Deadline {
   markRejectedSteps(events: AttemptEvent[], nowMs: number): void {
     for (const [index, event] of events.entries()) {
       if (event.kind !== "run-completion") continue;
-      if (event.result.kind !== "failure") this.#active.rejectionCount = 0;
+      if (event.result.kind !== "failure") this.#active.noteRejections(0);
       else {
-        const circumstances = { grant: this.#grant, call: this.#active, nowMs };
-        const { rejection } = judgeFailure(event.result.failure, circumstances);
+        const { invocationId, retry } = this.#active;
+        const call = { invocationId, rejectionCount: retry.rejectionCount };
+        const circumstances = { grant: this.#grant, call, nowMs };
+        const { rejection, isCounted } = judgeFailure(event.result.failure, circumstances);
+        if (isCounted) this.#active.noteRejections(call.rejectionCount + 1);
         if (rejection !== undefined) events[index] = { ...event, rejection };
       }
     }

@@ -34,16 +34,17 @@ export interface Verdict {
   readonly delayMs?: number | undefined;
   /** True for a back-off error that does not count against the retry policy. */
   readonly isFree?: boolean | undefined;
+  /** True if the failure adds to the call's back-off errors in a row. */
+  readonly isCounted?: boolean | undefined;
 }
 
 interface Circumstances {
   readonly grant: LimitGrant | undefined;
-  /** This file counts the call's back-off errors in a row. */
-  readonly call: { readonly invocationId: string; rejectionCount: number };
+  readonly call: { readonly invocationId: string; readonly rejectionCount: number };
   readonly nowMs: number;
 }
 
-/** Says what the limits have to hear of a failure, and counts a back-off error. */
+/** Says what the limits have to hear of a failure. */
 export function judgeFailure(
   failed: JudgedFailure,
   { grant, call, nowMs }: Circumstances,
@@ -62,26 +63,27 @@ export function judgeFailure(
   const word = grant?.backOffOn.find((each) => hasWord(message.replaceAll(UNBILLED, ""), each));
   if (word === undefined) {
     // A provider's delay counts without a rule too, since a cancellation then ends it.
-    if (named !== undefined && retryDelayMs >= REQUESTED_MS_MIN) call.rejectionCount++;
-    if (named !== undefined) return { rejection: unbilled };
+    const isCounted = retryDelayMs >= REQUESTED_MS_MIN;
+    if (named !== undefined) return { rejection: unbilled, isCounted };
     return idle && isolates ? { rejection: { word: "", concerns: CONCERNS.steps } } : {};
   }
   const statedMs = findRetryAfterInMessage(message, nowMs) ?? 0;
   const askedMs = Math.max(statedMs, retryDelayMs < REQUESTED_MS_MIN ? 0 : retryDelayMs);
   const delayMs = Math.min(Math.ceil(askedMs), RETRY_AFTER_MS_MAX);
-  const earlier = call.rejectionCount++;
+  const earlier = call.rejectionCount;
   // Only a call's first refusal speaks for others. That closes the level, at which the call waits.
   if (earlier === 0 && named !== CONCERNS.none) {
     return {
       rejection: { ...unbilled, word, delayMs: delayMs || undefined },
       delayMs,
       isFree: true,
+      isCounted: true,
     };
   }
   const isFree = earlier < REJECTIONS_MAX;
   const grownMs = Math.min(REPEAT_MS.min * 2 ** earlier, REPEAT_MS.max);
   const rejection = isFree || named !== undefined ? unbilled : undefined;
-  return { rejection, delayMs: delayMs || (isFree ? grownMs : 0), isFree };
+  return { rejection, delayMs: delayMs || (isFree ? grownMs : 0), isFree, isCounted: true };
 }
 
 /** Matches whole words only: `429` matches neither `14290` nor the id `a429b`. */

@@ -1,214 +1,150 @@
-import type { AttemptEvent, AttemptFailure, SkippedAttempts } from "#core/model/index";
-import type { ActiveInvocation } from "../active-invocation.ts";
-import type { LossContext } from "../culprits/examine-loss.ts";
-import { planTrial } from "../culprits/plan-trial.ts";
-import type { Finding } from "../culprits/suspicion.ts";
-import { limitRefundEvent, retriesExhaustedEvent } from "../execution/last-events.ts";
-import { observeAttemptEnd } from "../execution/observe-end.ts";
-import { type JudgedFailure, judgeFailure, type Verdict } from "../limits/unbilled-failures.ts";
-import type { FailureLog } from "./failure-log.ts";
-import { decideRetry, type RetryDecision, skipAttempts } from "./retry-policy.ts";
-import type { RetryQueues } from "./retry-queues.ts";
-import { storedRetryOf } from "./stored-retry.ts";
-import { resumeBackoff, watchBackoff } from "./watched-backoff.ts";
+/** Decides what follows a failed attempt. `docs/reference/retries.md` has the table. */
+import type { AttemptFailure, StoredRetry } from "#core/model/index";
+import type { RetryPolicy } from "#runtime/schema/index";
+import type { Verdict } from "../limits/unbilled-failures.ts";
+import type { FailedAttempt } from "./examine-failure.ts";
+import type { DeploymentState } from "./outages.ts";
+import {
+  boundedDelayMs,
+  DEFAULT_RETRY_POLICY,
+  hasDefaultDelays,
+  policyDelayMs,
+  skipAttempts,
+} from "./retry-policy.ts";
+import { explainLoss, findLoss, isSuspect } from "./suspicion.ts";
 
 /** An invocation that backs off this long leaves the invoker, and frees the slots of its limits. */
-const LONG_BACKOFF_MS = 2_000;
-const PROBED_BACKOFF_MS_MAX = 60_000;
+export const LONG_BACKOFF_MS = 2_000;
 /** A call waits this long at a time for its partition to move to a node that can run it. */
 const MOVE_WAIT_MS = 10_000;
-const UNREACHABLE = "RT0010";
 
-export interface FailedAttempt {
-  readonly cause: AttemptFailure;
-  /** The retry delay that the handler or a proxy requested. */
-  readonly retryDelayMs: number | undefined;
-  /** True if the handler cannot have run, so no limit charges for the attempt. */
-  readonly neverStarted: boolean;
-  readonly idle?: JudgedFailure["idle"];
-  /** Set if the connection or a proxy has failed, and not the handler. */
-  readonly path?: "refused" | "broken" | undefined;
-  /** Set if the attempt found its deployment down, and says how. */
-  readonly down?: "unreachable" | "gateway" | undefined;
-  /** Set if the attempts of the invocation keep losing their worker. */
-  readonly finding?: Finding;
-}
-
-export interface FailureContext extends LossContext {
-  readonly log: FailureLog;
-  readonly retries: RetryQueues;
-  readonly heldRetriesMax: number;
+export interface FailureFacts {
+  /** It has the failed attempt's number and start, and otherwise what the last failure left. */
+  readonly retry: StoredRetry;
+  readonly failed: FailedAttempt;
+  readonly policy: RetryPolicy;
+  readonly verdict: Verdict;
   readonly isLimited: boolean;
-  /** True if the attempt has outlived its leadership. */
-  readonly isCarried: boolean;
+  readonly deployment: DeploymentState;
+  /** True if enough other calls of the service make all their retries at the deployment. */
+  readonly isCrowded: boolean;
+  /** Whether the other nodes reach a deployment to which this one could not send the call. */
+  readonly elsewhere: "yes" | "maybe" | "no" | undefined;
+  readonly nowMs: number;
+  /** A number from 0 to below 1. */
+  readonly random: number;
 }
 
-/**
- * Plans the retry of a failed attempt, if there is one, and appends the attempt's last events.
- * @returns `held` if the invoker keeps the invocation, and `queued` if its partition does
- */
-export function concludeFailedAttempt(
-  active: ActiveInvocation,
-  events: AttemptEvent[],
-  failed: FailedAttempt,
-  context: FailureContext,
-): "held" | "queued" | "exhausted" {
-  const { options, log, retries, isLimited } = context;
-  const { cause } = failed;
-  const nowMs = options.clock.nowMs();
-  const isRepeated = active.lastFailure?.documentedCode === cause.documentedCode;
-  const wasFailing = active.lastFailure !== undefined;
-  [active.lastFailure, active.lastFinding] = [cause, failed.finding];
-  if (!active.isFailing) [active.failingSinceMs, active.rejectionCount] = [active.lastStartAtMs, 0];
-  active.isFailing = true;
-  const { decision: planned, verdict = {} } = decide(active, failed, context);
-  const decision = planTrial(active, failed, planned, context);
-  const isRetried = decision.kind === "retry";
-  log.note({
-    invocationId: active.invocationId,
-    deploymentId: active.lastDeploymentId,
-    attempt: active.attemptCount,
-    traceParent: active.traceParent,
-    cause,
-    next: isRetried ? { retryInMs: Math.ceil(decision.delayMs) } : decision.onMaxAttempts,
-    isRepeated: wasFailing && isRepeated,
-  });
-  observeAttemptEnd(options, active, "failed", isRetried ? "retry" : decision.onMaxAttempts);
-  const { rejection, isFree = false } = verdict;
-  const report = { neverStarted: failed.neverStarted, ...rejection };
-  if (!isRetried) {
-    const isUnbilled = failed.neverStarted || rejection !== undefined;
-    if (isUnbilled && active.limits?.isMetered) events.push(limitRefundEvent(cause, report));
-    events.push(retriesExhaustedEvent(decision.onMaxAttempts, cause));
-    return "exhausted";
+export interface Decision {
+  /** A call that `waits` is retried when its deployment is back, or else at its due time. */
+  readonly action: "retry" | "wait" | "pause" | "kill";
+  readonly retry: StoredRetry & { readonly cause: AttemptFailure };
+  readonly delayMs: number;
+  /** The losses of a suspect, if this failure is one of them. */
+  readonly losses?: number | undefined;
+}
+
+type Retry = Decision["retry"];
+
+/** This function changes nothing. Only the policy's last attempt leads to `pause` or `kill`. */
+export function decideAfterFailure(facts: FailureFacts): Decision {
+  const { retry: before, failed, verdict, nowMs, random } = facts;
+  const free = uncounted(facts);
+  if (failed.origin === "test") return retryIn(0, free, facts);
+  if (failed.origin === "node")
+    return retryIn(policyDelayMs(DEFAULT_RETRY_POLICY, free.attemptCount - 1, random), free, facts);
+  if (verdict.isFree) return retryIn(verdict.delayMs ?? 0, free, facts);
+  const leftMs = (before.skipped?.untilMs ?? before.watchedUntilMs ?? 0) - nowMs;
+  if (leftMs > 0 && failed.neverStarted && isOutage(facts))
+    return waitFor(leftMs, { ...free, skipped: before.skipped }, facts);
+  const counted = applyPolicy(free, facts);
+  const isCostly = counted.action === "retry" ? counted.delayMs > MOVE_WAIT_MS : isOver(counted);
+  const awaitsMove = facts.elsewhere === "yes" || (facts.elsewhere === "maybe" && isCostly);
+  return awaitsMove ? waitFor(MOVE_WAIT_MS, free, facts) : counted;
+}
+
+function isOver({ action }: Decision): boolean {
+  return action === "pause" || action === "kill";
+}
+
+/** Returns the retry after a failure that counts neither for the policy nor for a step. */
+function uncounted({ retry, failed, verdict }: FailureFacts): Retry {
+  const { hasProgress, origin } = failed;
+  const lostCount = (hasProgress ? 0 : (retry.lostCount ?? 0)) + (failed.hasLostStep ? 1 : 0);
+  return {
+    ...retry,
+    cause: failed.cause,
+    failuresSinceEntry: hasProgress ? 0 : retry.failuresSinceEntry,
+    lostCount: lostCount || undefined,
+    isPatient: retry.isPatient || failed.hasMissedPing || undefined,
+    suspicion: hasProgress || origin === "handler" ? undefined : retry.suspicion,
+    rejectionCount: retry.rejectionCount + (verdict.isCounted ? 1 : 0),
+    skipped: undefined,
+    watchedUntilMs: undefined,
+    awaitsSuccess: undefined,
+  };
+}
+
+function applyPolicy(free: Retry, facts: FailureFacts): Decision {
+  const { failed, policy, verdict, deployment, nowMs, random } = facts;
+  // SDKs count the retries of a step by this, so only an attempt with a request raises it.
+  const failuresSinceEntry = free.failuresSinceEntry + (failed.origin === "registry" ? 0 : 1);
+  const delayMsMin = verdict.delayMs ?? 0;
+  if (failed.retryDelayMs !== undefined) {
+    const requestedMs = Math.max(failed.retryDelayMs, delayMsMin);
+    return retryIn(requestedMs, { ...free, failuresSinceEntry }, facts);
   }
-  active.nextRetryAtMs = nowMs + Math.ceil(decision.delayMs);
-  const isLong = Math.ceil(decision.delayMs) >= LONG_BACKOFF_MS;
-  const isCrowded = retries.countHeld(active.service) >= context.heldRetriesMax;
-  const isQueued = (isLong || isCrowded) && active.host.storesRetries?.() === true;
-  active.hasUnstoredRetry = isLong && !isQueued;
-  const limits = isLimited && { freesSlots: isLong || isQueued || isFree, ...report };
-  const retry = storedRetryOf(active, isQueued);
-  events.push({ kind: "fail-attempt", cause, retry, ...(limits && { limits }) });
-  return isQueued ? "queued" : "held";
-}
-
-/**
- * Returns the report that queues a long back-off which began before the partition could store it.
- * It repeats the last failure, and adds no event to the journal.
- */
-export function lateRetryReportOf(active: ActiveInvocation): AttemptEvent | undefined {
-  const { hasUnstoredRetry, phase, nextRetryAtMs, lastFailure: cause, host } = active;
-  if (!hasUnstoredRetry || phase !== "backing-off" || host.storesRetries?.() !== true) return;
-  if (nextRetryAtMs === undefined || cause === undefined) return;
-  return { kind: "fail-attempt", cause, retry: storedRetryOf(active, true), isOwnEvent: false };
-}
-
-/** Applies the retry policy, and updates the invocation's counts. */
-function decide(
-  active: ActiveInvocation,
-  failed: FailedAttempt,
-  context: FailureContext,
-): { readonly decision: RetryDecision; readonly verdict?: Verdict } {
-  // A kill cannot be undone, so it is left to the policy's last attempt.
-  if (failed.finding === "guilty")
-    return { decision: { kind: "exhausted", onMaxAttempts: "pause" } };
-  const { random, clock } = context.options;
-  const nowMs = clock.nowMs();
-  const elsewhere = askOtherNodes(active, failed, context);
-  const resumed = resumeBackoff(active, failed, context);
-  if (resumed !== undefined) return { decision: resumed };
-  const skipped = failed.down && active.skipped;
-  active.skipped = undefined;
-  if (skipped !== undefined && nowMs < skipped.untilMs) {
-    const decision = decideAfterProbe(active, failed, skipped, context);
-    // A call that has only waited for a move needs no more probes once no node can run it.
-    if (
-      skipped.count === 0 &&
-      elsewhere === "no" &&
-      !context.retries.isOutageLarge(active, "unreachable")
-    ) {
-      active.skipped = undefined;
-      watchBackoff(active, failed, skipped.untilMs - nowMs, context);
-    }
-    if (decision !== undefined) return { decision };
-  } else if (skipped !== undefined && context.retries.reachedAtMsOf(active) < skipped.sinceMs)
-    active.budgetUsed += skipped.count;
-  const { message } = failed.cause.failure;
-  const circumstances = { grant: active.limits?.grant, call: active, nowMs };
-  const verdict = judgeFailure({ ...failed, message }, circumstances);
-  if (verdict.isFree) active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
-  const { retryPolicy, budgetUsed, attemptCount } = active;
-  const requestedDelayMs = verdict.isFree ? verdict.delayMs : failed.retryDelayMs;
-  const planned = decideRetry(retryPolicy, { budgetUsed, requestedDelayMs, attemptCount }, random);
-  if (elsewhere === "yes" || (elsewhere === "maybe" && planned.kind === "exhausted")) {
-    active.skipped = probedFor(MOVE_WAIT_MS, nowMs);
-    return { decision: { kind: "retry", delayMs: MOVE_WAIT_MS, usesBudget: false }, verdict };
+  const budgetUsed = free.budgetUsed + countSkipped(facts) + 1;
+  const loss = findLoss(free.suspicion, failed, deployment, nowMs);
+  const suspicion = loss?.suspicion ?? free.suspicion;
+  const cause = loss === undefined ? free.cause : explainLoss(free.cause, loss.suspicion);
+  const retry = { ...free, failuresSinceEntry, budgetUsed, suspicion, cause };
+  if (budgetUsed >= (policy.maxAttempts ?? Infinity))
+    return { action: policy.onMaxAttempts, retry, delayMs: 0 };
+  const delayMs = Math.max(policyDelayMs(policy, budgetUsed - 1, random), delayMsMin);
+  // Suspects that start together when their worker is back would all be lost again.
+  if (isSuspect(suspicion)) {
+    const apartMs = delayMs + random * (loss?.rangeMs ?? 0);
+    return { ...retryIn(apartMs, retry, facts), losses: loss?.suspicion.losses };
   }
-  if (planned.kind === "exhausted") return { decision: planned, verdict };
-  if (planned.usesBudget) active.budgetUsed++;
-  let delayMs = Math.max(planned.delayMs, verdict.delayMs ?? 0);
-  if (planned.usesBudget && maySkip(active, failed, delayMs, context)) {
-    const { count, durationMs } = skipAttempts(retryPolicy, active.budgetUsed);
-    delayMs = Math.ceil(delayMs + durationMs);
-    if (count > 0 || failed.neverStarted) active.skipped = { ...probedFor(delayMs, nowMs), count };
-  } else if (elsewhere === "maybe" && delayMs >= LONG_BACKOFF_MS)
-    active.skipped = probedFor(delayMs, nowMs);
-  else if (verdict.delayMs === undefined) watchBackoff(active, failed, delayMs, context);
-  return { decision: { ...planned, delayMs }, verdict };
+  const mayWait = isOutage(facts) && verdict.delayMs === undefined;
+  return mayWait ? decideInOutage(delayMs, retry, facts) : retryIn(delayMs, retry, facts);
 }
 
-/**
- * Reports a failure to reach the deployment. If the handler cannot have run, it returns whether the
- * other nodes reach the deployment.
- */
-function askOtherNodes(
-  { lastDeploymentId: id }: ActiveInvocation,
-  { cause, neverStarted, down }: FailedAttempt,
-  { options: { reach } }: FailureContext,
-) {
-  const isUnreachable = cause.documentedCode === UNREACHABLE;
-  if (id === undefined || (!isUnreachable && down === undefined)) return undefined;
-  reach?.noteFailure(id);
-  return isUnreachable && neverStarted ? reach?.isReachedElsewhere(id) : undefined;
+function isOutage({ failed: { origin }, deployment }: FailureFacts): boolean {
+  return (origin === "connect" || origin === "path") && deployment.downForMs !== undefined;
 }
 
-/** Makes a back-off end early once this leader, or the next, reaches the deployment. */
-function probedFor(delayMs: number, nowMs: number): SkippedAttempts {
-  return { count: 0, sinceMs: Math.floor(nowMs), untilMs: Math.floor(nowMs + delayMs) };
+/** Skipped attempts count only for the part of their time in which this process saw the outage. */
+function countSkipped(facts: FailureFacts): number {
+  const { retry, deployment, nowMs } = facts;
+  if (retry.skipped === undefined || !isOutage(facts)) return 0;
+  const { count, sinceMs, untilMs } = retry.skipped;
+  const seenMs = Math.min(Math.ceil(deployment.downForMs ?? 0), Math.max(0, nowMs - sinceMs));
+  return Math.floor(count * Math.min(1, seenMs / Math.max(1, untilMs - sinceMs)));
 }
 
-/**
- * An early attempt during an outage leaves the last one at its time. Returns undefined if the call
- * goes back to its policy's delays, since it would be probed more often than those allow.
- */
-function decideAfterProbe(
-  active: ActiveInvocation,
-  { neverStarted }: FailedAttempt,
-  skipped: SkippedAttempts,
-  { options, retries }: FailureContext,
-): RetryDecision | undefined {
-  // The handler may have run behind a proxy, so such an attempt is one of the skipped ones.
-  const usedCount = neverStarted ? 0 : Math.min(1, skipped.count);
-  if (usedCount > 0 && !retries.isOutageLarge(active, "gateway")) return undefined;
-  const count = skipped.count - usedCount;
-  active.skipped = neverStarted || count > 0 ? { ...skipped, count } : undefined;
-  active.budgetUsed += usedCount;
-  active.failuresSinceEntry -= 1 - usedCount;
-  const delayMs = Math.max(0, skipped.untilMs - options.clock.nowMs());
-  return { kind: "retry", delayMs, usesBudget: false };
-}
-
-function maySkip(
-  active: ActiveInvocation,
-  { down }: FailedAttempt,
-  delayMs: number,
-  { retries, isLimited }: FailureContext,
-): boolean {
-  // A proxy's error may concern only one call, so the first retry is always made.
-  if (down === undefined || (down === "gateway" && active.attemptCount === 1)) return false;
-  // Probes of a handler that may run must not undercut a long delay of its policy.
-  if (down === "gateway" && active.retryPolicy.maxIntervalMs > PROBED_BACKOFF_MS_MAX) return false;
+function decideInOutage(delayMs: number, retry: Retry, facts: FailureFacts): Decision {
+  const { policy, isCrowded, isLimited, nowMs } = facts;
+  const [isDefault, isLong] = [hasDefaultDelays(policy), delayMs >= LONG_BACKOFF_MS];
+  // With delays that the user chose, only a retry skips, which has already served its delay.
   // A call that freed its slots at once would let the limit's whole queue run into the outage.
-  return (!isLimited || delayMs >= LONG_BACKOFF_MS) && retries.isOutageLarge(active, down);
+  if (isCrowded && (isDefault || retry.failuresSinceEntry > 1) && (isLong || !isLimited)) {
+    const { count, durationMs } = skipAttempts(policy, retry.budgetUsed);
+    const totalMs = Math.ceil(delayMs + durationMs);
+    const skipped = { count, sinceMs: Math.floor(nowMs), untilMs: Math.floor(nowMs) + totalMs };
+    if (count > 0) return waitFor(totalMs, { ...retry, skipped }, facts);
+  }
+  return isDefault && isLong ? waitFor(delayMs, retry, facts) : retryIn(delayMs, retry, facts);
+}
+
+function retryIn(wantedMs: number, retry: Retry, { nowMs }: FailureFacts): Decision {
+  const delayMs = Math.ceil(boundedDelayMs(wantedMs, retry.attemptCount));
+  return { action: "retry", retry: { ...retry, dueAtMs: Math.ceil(nowMs + delayMs) }, delayMs };
+}
+
+function waitFor(wantedMs: number, before: Retry, facts: FailureFacts): Decision {
+  const { retry, delayMs } = retryIn(wantedMs, before, facts);
+  const watchedUntilMs = retry.skipped === undefined ? retry.dueAtMs : undefined;
+  return { action: "wait", retry: { ...retry, watchedUntilMs }, delayMs };
 }

@@ -1,80 +1,88 @@
+/** Describes a failed attempt by what its stream has shown. */
 import type { AttemptFailure } from "#core/model/index";
-import type { ActiveInvocation } from "../active-invocation.ts";
 import type { AttemptOutcome } from "../attempt/attempt.ts";
-import { examineLoss } from "../culprits/examine-loss.ts";
 import type { AttemptStream } from "../execution/attempt-stream.ts";
-import type { FailedAttempt, FailureContext } from "./after-failure.ts";
+import type { JudgedFailure } from "../limits/unbilled-failures.ts";
 
 const HANDLER_ERROR = "RT0007";
-const UNREACHABLE = "RT0010";
+export const UNREACHABLE = "RT0010";
 const JOURNAL_MISMATCH = "RT0016";
 /** A handler that fails later than this may have given up on a step that ran. */
 const REPLAY_MS_MAX = 2_000;
 
-type FailedOutcome = Extract<AttemptOutcome, { readonly kind: "failed" }>;
-
-/**
- * Examines the failure of an attempt that had a stream, and calls `conclude`. The trial of a
- * suspect keeps its slot until it is weighed, and is dropped if the invocation leaves meanwhile.
- */
-export function examineFailure(
-  active: ActiveInvocation,
-  { stream, outcome }: { readonly stream: AttemptStream; readonly outcome: FailedOutcome },
-  context: FailureContext,
-  conclude: (failed: FailedAttempt) => void,
-): void {
-  const failed = countFailure(active, stream, outcome, context);
-  const examined = examineLoss(active, stream, failed, context);
-  if (typeof examined !== "function") conclude(examined);
-  else if (context.isCarried) conclude(failed);
-  else
-    void examined().then((weighed) => {
-      if (active.phase === "running") conclude(weighed);
-    });
+export interface FailedAttempt {
+  /**
+   * - `node`: this node could not read the invocation.
+   * - `registry`: no deployment can run it.
+   * - `test`: the test server has cut the connection.
+   * - `connect`: no connection could be opened.
+   * - `path`: the connection or a proxy has failed.
+   * - `handler`: the deployment has responded with a failure, or has timed out.
+   */
+  readonly origin: "node" | "registry" | "test" | "connect" | "path" | "handler";
+  readonly cause: AttemptFailure;
+  /** True if the handler cannot have run, so no limit charges for the attempt. */
+  readonly neverStarted: boolean;
+  /** The retry delay that the handler or a proxy requested. */
+  readonly retryDelayMs?: number | undefined;
+  readonly idle?: JudgedFailure["idle"];
+  /** Set if the attempt has ended as it does when its worker crashes. */
+  readonly cut?: "after-response" | "before-response" | "at-proxy" | undefined;
+  readonly durationMs?: number;
+  readonly hasProgress?: boolean;
+  /** True if a step ran, and the SDK has not said how it ended. */
+  readonly hasLostStep?: boolean;
+  readonly hasMissedPing?: boolean;
 }
 
-/** Counts the failure, and finds out if the deployment is down. */
-function countFailure(
-  active: ActiveInvocation,
+type FailedOutcome = Extract<AttemptOutcome, { readonly kind: "failed" }>;
+
+export function examineFailure(
   stream: AttemptStream,
   { cause, retryDelayMs }: FailedOutcome,
-  { options, retries, isLimited }: FailureContext,
+  durationMs: number,
 ): FailedAttempt {
-  const { neverStarted, isGatewayError } = stream;
-  if (stream.hasProgress) [active.failuresSinceEntry, active.lostCount] = [0, 0];
-  active.isPatient ||= stream.errorCode === "KEEP_ALIVE_TIMEOUT";
-  if (active.isInterrupted) {
-    active.isInterrupted = false;
-    return { cause, neverStarted, retryDelayMs: 0 };
-  }
-  active.failuresSinceEntry++;
-  const nowMs = options.clock.monotonicMs();
-  const idle = findIdleness(cause, stream, nowMs - active.startedAtMs);
+  const { neverStarted, hasProgress, errorCode } = stream;
+  const idle = hasProgress ? undefined : findIdleness(cause, durationMs);
   const isSilent = cause.documentedCode !== HANDLER_ERROR && idle === undefined;
-  if (isSilent && stream.hasHead && !neverStarted && !isGatewayError && stream.isInStep)
-    active.lostCount++;
-  const isBehindProxy = isGatewayError && retries.gatewayErrors.add(active.lastDeploymentId, nowMs);
-  // A proxy's requested delay, or a flow control limit's backoff, overrides the policy.
-  const mayBeGateway = isGatewayError && retryDelayMs === undefined && !isLimited;
-  // An outage may change its form, as from refused connections to timeouts or a proxy's errors.
-  const isGateway = mayBeGateway && (isBehindProxy || active.retriedFrom?.isProbing === true);
-  const isUnreachable =
-    stream.errorCode === "CONNECT_FAILED" || (neverStarted && active.skipped !== undefined);
-  const down = isUnreachable ? "unreachable" : isGateway ? "gateway" : undefined;
-  if (down !== undefined) retries.noteUnreachable(active);
-  else if (stream.hasHead && !isGatewayError) retries.noteReached(active);
-  const isBroken = isGatewayError || cause.documentedCode === UNREACHABLE;
-  const path = stream.errorCode === "CONNECT_FAILED" ? "refused" : isBroken ? "broken" : undefined;
-  return { cause, neverStarted, retryDelayMs, down, idle, path };
+  const hasRun = stream.hasHead && !neverStarted && stream.gatewayStatus === undefined;
+  return {
+    origin: originOf(stream, cause),
+    cause,
+    neverStarted,
+    retryDelayMs,
+    idle,
+    cut: neverStarted ? undefined : cutOf(stream),
+    durationMs,
+    hasProgress,
+    hasLostStep: isSilent && hasRun && stream.isInStep,
+    hasMissedPing: errorCode === "KEEP_ALIVE_TIMEOUT",
+  };
+}
+
+export function asInterruption(failed: FailedAttempt): FailedAttempt {
+  return { ...failed, origin: "test", idle: undefined, hasLostStep: false };
+}
+
+function originOf(stream: AttemptStream, cause: AttemptFailure): FailedAttempt["origin"] {
+  const { errorCode, neverStarted, gatewayStatus } = stream;
+  if (neverStarted && (errorCode === "CONNECT_FAILED" || errorCode === "CONNECT_TIMEOUT"))
+    return "connect";
+  if (errorCode === undefined && cause.documentedCode === "RT0006") return "node";
+  const isBroken = cause.documentedCode === UNREACHABLE || errorCode === "QUEUE_FULL";
+  return isBroken || gatewayStatus !== undefined ? "path" : "handler";
+}
+
+function cutOf({ errorCode, gatewayStatus, hasHead }: AttemptStream): FailedAttempt["cut"] {
+  if (gatewayStatus === 502) return "at-proxy";
+  // Over HTTP/1.1, a request that crashes its worker immediately is resent, and then refused.
+  const isCut = ["CONNECTION_LOST", "STREAM_RESET", "CONNECT_FAILED"].includes(errorCode ?? "");
+  if (!isCut) return undefined;
+  return hasHead ? "after-response" : "before-response";
 }
 
 /** An SDK runs no step before the end of its replay, and names a step that has failed. */
-function findIdleness(
-  cause: AttemptFailure,
-  stream: AttemptStream,
-  durationMs: number,
-): FailedAttempt["idle"] {
-  if (stream.hasProgress) return undefined;
+function findIdleness(cause: AttemptFailure, durationMs: number): FailedAttempt["idle"] {
   if (cause.documentedCode === JOURNAL_MISMATCH) return "mismatch";
   const isOutsideSteps =
     cause.documentedCode === HANDLER_ERROR && cause.relatedCommandType !== "Run";

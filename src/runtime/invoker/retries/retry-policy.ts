@@ -1,4 +1,3 @@
-import type { Random } from "#base/random";
 import type { RetryPolicy } from "#runtime/schema/index";
 
 /** The longest retry delay, whether from a policy or a deployment: one year. */
@@ -27,46 +26,30 @@ const SKIPPED_MS_MAX = 24 * 3600 * 1000;
 /** The estimate of skipped attempts takes an interval that still grows after so many as steady. */
 const GROWING_MAX = 100;
 
-const JITTER_STEPS = 1 << 16;
 const JITTER_MAX = 0.3;
 
-/** The action to take after a failed attempt. */
-export type RetryDecision =
-  | { readonly kind: "retry"; readonly delayMs: number; readonly usesBudget: boolean }
-  | { readonly kind: "exhausted"; readonly onMaxAttempts: "pause" | "kill" };
+export function hasDefaultDelays(policy: RetryPolicy): boolean {
+  return (
+    policy.initialIntervalMs === DEFAULT_RETRY_POLICY.initialIntervalMs &&
+    policy.factor === DEFAULT_RETRY_POLICY.factor &&
+    policy.maxIntervalMs === DEFAULT_RETRY_POLICY.maxIntervalMs
+  );
+}
 
 /**
- * Decides what follows a failed attempt.
- *
- * @param budgetUsed earlier failed attempts that count against the retry policy
- * @param requestedDelayMs delay that the deployment requested; such a retry does not count against
- *   the policy
- * @param attemptCount all attempts, including this one
+ * @param earlierCount the failed attempts before this one that count against the policy
+ * @param random a number from 0 to below 1
  */
-export function decideRetry(
-  policy: RetryPolicy,
-  failed: {
-    readonly budgetUsed: number;
-    readonly requestedDelayMs: number | undefined;
-    readonly attemptCount: number;
-  },
-  random: Random,
-): RetryDecision {
-  const { budgetUsed, requestedDelayMs, attemptCount } = failed;
+export function policyDelayMs(policy: RetryPolicy, earlierCount: number, random: number): number {
+  // After a thousand attempts the power is infinite, and its product with 0 is no number.
+  const intervalMs = policy.initialIntervalMs * policy.factor ** earlierCount || 0;
+  return Math.min(intervalMs, policy.maxIntervalMs) * (1 + JITTER_MAX * random);
+}
+
+/** @param attemptCount all attempts, including the one that has just failed */
+export function boundedDelayMs(delayMs: number, attemptCount: number): number {
   const delayMsMin = Math.min(Math.max(0, attemptCount - UNDELAYED_MAX), REPEATED_DELAY_MS_MAX);
-  if (requestedDelayMs !== undefined) {
-    const delayMs = Math.min(Math.max(requestedDelayMs, delayMsMin), RETRY_DELAY_MS_MAX);
-    return { kind: "retry", delayMs, usesBudget: false };
-  }
-  const { maxAttempts, onMaxAttempts } = policy;
-  if (maxAttempts !== undefined && budgetUsed + 1 >= maxAttempts) {
-    return { kind: "exhausted", onMaxAttempts };
-  }
-  const intervalMs = policy.initialIntervalMs * policy.factor ** budgetUsed;
-  const cappedMs = Math.min(intervalMs, policy.maxIntervalMs);
-  const jitter = 1 + (JITTER_MAX * random.nextBelow(JITTER_STEPS)) / JITTER_STEPS;
-  const delayMs = Math.min(Math.max(cappedMs * jitter, delayMsMin), RETRY_DELAY_MS_MAX);
-  return { kind: "retry", delayMs, usesBudget: true };
+  return Math.min(Math.max(delayMs, delayMsMin), RETRY_DELAY_MS_MAX);
 }
 
 /**
@@ -75,11 +58,11 @@ export function decideRetry(
  * @param budgetUsed the failed attempts so far
  */
 export function skipAttempts(policy: RetryPolicy, budgetUsed: number) {
-  const { initialIntervalMs, factor, maxIntervalMs, maxAttempts = Infinity } = policy;
+  const { factor, maxIntervalMs, maxAttempts = Infinity } = policy;
   const leftCount = maxAttempts - 1 - budgetUsed;
   let [count, durationMs] = [0, 0];
   while (count < leftCount) {
-    const intervalMs = Math.min(initialIntervalMs * factor ** (budgetUsed + count), maxIntervalMs);
+    const intervalMs = policyDelayMs(policy, budgetUsed + count, 0);
     const meanMs = Math.max(1, intervalMs) * (1 + JITTER_MAX / 2);
     const isSteady = intervalMs === maxIntervalMs || factor <= 1 || count >= GROWING_MAX;
     const fitting = Math.floor((SKIPPED_MS_MAX - durationMs) / meanMs);

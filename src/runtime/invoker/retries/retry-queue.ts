@@ -9,8 +9,6 @@ import { RetryWindow, WINDOW_CHECK_INTERVAL_MS, WINDOW_MAX } from "./retry-windo
 
 /** A deployment that is back gets this many retries at first. */
 const RECOVERY_WINDOW_MIN = 128;
-/** Probes come as often as retries with a back-off of a minute would, within these bounds. */
-const PROBE_MS = { min: 100, max: 1_000, forAll: 60_000 } as const;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export interface RetryQueueOptions {
@@ -25,9 +23,8 @@ export interface RetryQueueOptions {
  * Paces the retries of one range, for all partitions that this node leads. They leave the store
  * when they are due, and only as fast as the deployment takes them.
  *
- * The retries of a range that is down start early: singly as probes, and all of them once an
- * attempt has reached the deployment. The next failure to reach it stops that again. A watched
- * range does the same, but leaves the probing to the node, which sends no calls for it.
+ * The retries of a range that waits for its deployment also start early, from `release` until
+ * `holdBack`.
  */
 export class RetryQueue implements Deadline {
   readonly range: RetryRange;
@@ -37,13 +34,9 @@ export class RetryQueue implements Deadline {
   readonly sources = new Set<RetrySource>();
   readonly #options: RetryQueueOptions;
   readonly #window: RetryWindow;
-  readonly #startsEarly: boolean;
   /** The places in the window that are kept for the renewals under way. */
   readonly #renewing = new Map<RetrySource, number>();
-  #isBack = false;
-  #failedAtMs = Number.NEGATIVE_INFINITY;
-  /** The start of the last probe. A queue closes while its only call runs, so it begins as one. */
-  #probedAtMs: number;
+  #isReleased = false;
   #lacksRoom = false;
 
   // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
@@ -53,24 +46,15 @@ export class RetryQueue implements Deadline {
   constructor(range: RetryRange, options: RetryQueueOptions) {
     this.range = range;
     this.#options = options;
-    this.#startsEarly = range.isDown || range.isWatched;
-    this.#window = new RetryWindow(this.#startsEarly ? RECOVERY_WINDOW_MIN : WINDOW_MAX);
-    this.#probedAtMs = options.clock.monotonicMs();
-    if (range.isWatched) this.noteUnreachable();
+    this.#window = new RetryWindow(range.waits ? RECOVERY_WINDOW_MIN : WINDOW_MAX);
   }
 
   get storedCount(): number {
     return this.sources.values().reduce((sum, { count }) => sum + count, 0);
   }
 
-  /** True while the range's deployment counts as down, so that its early retries are probes. */
-  get isProbing(): boolean {
-    return this.range.isDown && !this.#isBack;
-  }
-
-  /** True while the retries of a watched range wait for their deployment. */
-  get isWatching(): boolean {
-    return this.range.isWatched && !this.#isBack;
+  get awaitsDeployment(): boolean {
+    return this.range.waits && !this.#isReleased;
   }
 
   get isRenewing(): boolean {
@@ -78,7 +62,7 @@ export class RetryQueue implements Deadline {
   }
 
   get hasLostWakeUp(): boolean {
-    const waits = this.sources.size > 0 || (this.#earlyInMs() !== NEVER && this.held.count > 0);
+    const waits = this.sources.size > 0 || (this.#isReleased && this.held.count > 0);
     return waits && !this.isRenewing && this.heapIndex === NOT_SCHEDULED;
   }
 
@@ -90,9 +74,9 @@ export class RetryQueue implements Deadline {
       deadlines.schedule(this, Math.max(0, delayMs));
   }
 
-  /** Plans the check for the next retry of a source, or for the next probe. */
+  /** Plans the check for the next retry of a source, or for those in memory. */
   checkFor(source?: RetrySource): void {
-    const delayMs = Math.min(this.#dueInMs(source), this.#earlyInMs());
+    const delayMs = this.#isReleased ? 0 : this.#dueInMs(source);
     if (delayMs !== NEVER) this.checkIn(delayMs);
   }
 
@@ -103,24 +87,20 @@ export class RetryQueue implements Deadline {
     this.#window.add(active);
   }
 
-  noteUnreachable(): void {
-    this.#isBack = false;
-    this.#failedAtMs = this.#options.clock.monotonicMs();
-  }
-
-  noteReached({ startedAtMs }: ActiveInvocation): void {
-    // A stopping deployment still responds to the attempts from before the failure.
-    const comesBack = this.range.isDown && !this.#isBack && startedAtMs >= this.#failedAtMs;
-    this.#isBack ||= comesBack;
-    if (comesBack || this.#lacksRoom) this.checkIn(0);
-    this.#lacksRoom = false;
-  }
-
-  /** Starts a watched range, unless it has failed again since this monotonic time of a success. */
-  noteBack(sinceMs: number): void {
-    if (!this.isWatching || sinceMs < this.#failedAtMs) return;
-    this.#isBack = true;
+  release(): void {
+    if (!this.awaitsDeployment) return;
+    this.#isReleased = true;
     this.checkIn(0);
+  }
+
+  holdBack(): void {
+    this.#isReleased = false;
+  }
+
+  /** Notes that a retry has got a response, which may make room in the window. */
+  noteAnswer(): void {
+    if (this.#lacksRoom) this.checkIn(0);
+    this.#lacksRoom = false;
   }
 
   closeIfEmpty(): void {
@@ -130,9 +110,7 @@ export class RetryQueue implements Deadline {
   }
 
   fire(): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    if (this.range.isDown) this.#isBack ||= this.#window.hasReached(this.#failedAtMs, nowMs);
-    while (this.#startsEarly && this.held.count > 0) {
+    while (this.#isReleased && this.held.count > 0) {
       const first = this.held.first as ActiveInvocation;
       if (first.phase !== "backing-off") this.checkIn(WINDOW_CHECK_INTERVAL_MS);
       if (first.phase !== "backing-off" || this.#take() === 0) break;
@@ -147,8 +125,7 @@ export class RetryQueue implements Deadline {
 
   /** Returns how many retries may start now. If none may, it plans the next check. */
   #take(source?: RetrySource): number {
-    const isDue = this.#dueInMs(source) <= 0;
-    if (!isDue && this.#earlyInMs() > 0) {
+    if (!this.#isReleased && this.#dueInMs(source) > 0) {
       this.checkFor(source);
       return 0;
     }
@@ -157,9 +134,7 @@ export class RetryQueue implements Deadline {
     const room = this.#window.room(nowMs, kept);
     this.#lacksRoom = room <= 0;
     if (this.#lacksRoom) this.checkIn(WINDOW_CHECK_INTERVAL_MS);
-    if (this.#lacksRoom || isDue || this.#isBack) return Math.max(0, room);
-    this.#probedAtMs = nowMs;
-    return 1;
+    return Math.max(0, room);
   }
 
   #renew(source: RetrySource, countMax: number): void {
@@ -184,14 +159,5 @@ export class RetryQueue implements Deadline {
 
   #dueInMs(source: RetrySource | undefined): number {
     return (source?.nextMs ?? NEVER) - this.#options.clock.nowMs();
-  }
-
-  #earlyInMs(): number {
-    if (this.#isBack) return 0;
-    if (!this.range.isDown) return NEVER;
-    // The last probe may still run, and is then in neither count.
-    const intervalMs = Math.ceil(PROBE_MS.forAll / (this.held.count + this.storedCount + 1));
-    const probeAtMs = this.#probedAtMs + Math.min(Math.max(intervalMs, PROBE_MS.min), PROBE_MS.max);
-    return probeAtMs - this.#options.clock.monotonicMs();
   }
 }

@@ -8,34 +8,34 @@ import {
 import type { SchemaView } from "#runtime/schema/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { RetrySource } from "../invoker-contract.ts";
-import { GatewayErrors } from "./gateway-errors.ts";
-import { HandlerSuccesses } from "./handler-successes.ts";
+import { Outages } from "./outages.ts";
 import { RetryQueue, type RetryQueueOptions } from "./retry-queue.ts";
 
-/** An outage is large from this many waiting retries of a service on. Fewer cost little. */
-const LARGE_OUTAGE_MIN = 100;
+/** In an outage, this many calls of a service make all their retries. So few cost little. */
+const RETRYING_MAX = 100;
 
 /** All retries that wait on this node, in memory or in the store, as one `RetryQueue` per range. */
 export class RetryQueues implements WatchedQueue {
-  readonly gatewayErrors = new GatewayErrors();
-  readonly successes = new HandlerSuccesses();
+  readonly outages: Outages;
   readonly #options: RetryQueueOptions;
   readonly #services = new Map<string, Map<string, RetryQueue>>();
-  /** The queues of watched ranges, by deployment. */
-  readonly #watching = new Map<DeploymentId | undefined, Set<RetryQueue>>();
-  /** It has an entry only for a service and deployment that have had waiting retries. */
-  readonly #reachedAtMs = new Map<string, number>();
+  /** The queues whose ranges wait for a deployment. */
+  readonly #waiting = new Map<DeploymentId | undefined, Set<RetryQueue>>();
 
   constructor(options: Omit<RetryQueueOptions, "onEmpty">) {
     const onEmpty = (queue: RetryQueue) => {
       const { service, name, deploymentId } = queue.range;
-      const watching = this.#watching.get(deploymentId);
-      if (watching?.delete(queue) && watching.size === 0) this.#watching.delete(deploymentId);
+      const waiting = this.#waiting.get(deploymentId);
+      if (waiting?.delete(queue) && waiting.size === 0) this.#waiting.delete(deploymentId);
       const queues = this.#services.get(service);
       if (queues?.get(name) === queue) queues.delete(name);
       if (queues?.size === 0) this.#services.delete(service);
     };
     this.#options = { ...options, onEmpty };
+    this.outages = new Outages(options.clock, (id) => {
+      if (this.#waiting.size === 0) return;
+      for (const queue of this.#waiting.get(id) ?? []) queue.release();
+    });
   }
 
   all(): RetryQueue[] {
@@ -79,9 +79,7 @@ export class RetryQueues implements WatchedQueue {
 
   /** Adds an invocation that backs off in memory. */
   hold(active: ActiveInvocation): void {
-    const { lastDeploymentId: deploymentId, skipped, watchedUntilMs, awaitsSuccess } = active;
-    const retry = { deploymentId, skipped, watchedUntilMs, awaitsSuccess };
-    const name = retryRangeNameOf(active.service, retry, active.pinnedId !== undefined);
+    const name = retryRangeNameOf(active.service, active.retry, active.pinnedId !== undefined);
     active.heldIn = this.#queueOf(parseRetryRange(name));
     active.heldIn.held.join(active);
     active.heldIn.checkFor();
@@ -104,79 +102,35 @@ export class RetryQueues implements WatchedQueue {
     return this.#of(service).reduce((sum, { held }) => sum + held.count, 0);
   }
 
-  /**
-   * True if so many retries wait for this invocation's deployment that it should skip attempts.
-   * Probes use up attempts behind a proxy, so only the calls that would share them count there.
-   */
-  isOutageLarge(active: ActiveInvocation, down: "unreachable" | "gateway"): boolean {
-    const isPinned = active.pinnedId !== undefined;
-    const queues = this.#of(active.service, active.lastDeploymentId).filter(
-      ({ range }) => down === "unreachable" || !range.isDown || range.isPinned === isPinned,
-    );
-    const count = queues.reduce((sum, queue) => sum + queue.held.count + queue.storedCount, 0);
-    return count >= LARGE_OUTAGE_MIN;
+  /** True if so many calls make all their retries that this one may skip its own. */
+  isCrowded({ service, lastDeploymentId }: ActiveInvocation): boolean {
+    const queues = this.#of(service, lastDeploymentId).filter(({ range }) => !range.skips);
+    return queues.reduce((sum, it) => sum + it.held.count + it.storedCount, 0) >= RETRYING_MAX;
   }
 
-  noteUnreachable(active: ActiveInvocation): void {
-    // The probes of pinned calls keep failing while the others go to a newer deployment.
-    const { retriedFrom: own, service, lastDeploymentId } = active;
-    const queues = own?.range.isDown === true ? [own] : this.#of(service, lastDeploymentId);
-    for (const queue of queues) queue.noteUnreachable();
+  /** Stops the early starts of calls like this one, which has to wait for its deployment. */
+  noteWaiting({ service, lastDeploymentId, pinnedId }: ActiveInvocation): void {
+    // Pinned calls keep failing while the others go to a newer deployment.
+    for (const queue of this.#of(service, lastDeploymentId))
+      if (queue.range.isPinned === (pinnedId !== undefined)) queue.holdBack();
   }
 
   /** Notes that an attempt's handler has sent a message that is no failure. */
   noteAnswer(active: ActiveInvocation): void {
-    if (active.retriedFrom !== undefined) active.answeredAtMs ??= this.#options.clock.monotonicMs();
-    this.noteReached(active);
-    if (this.#watching.size > 0) this.noteBack(active.lastDeploymentId, active.startedAtMs);
-  }
-
-  /** Notes that a back-off begins to wait for a success of its handler. */
-  noteBroken({ service, lastDeploymentId }: ActiveInvocation): void {
-    for (const queue of this.#of(service, lastDeploymentId))
-      if (queue.range.awaitsSuccess) queue.noteUnreachable();
-  }
-
-  /** Notes that a call has ended. If that shows a repair, the calls that wait for one start. */
-  noteEnded(active: ActiveInvocation): void {
-    if (!this.successes.noteSuccess(active, this.#options.clock.nowMs())) return;
-    for (const queue of this.#of(active.service, active.lastDeploymentId))
-      if (queue.range.awaitsSuccess) queue.noteBack(Infinity);
-  }
-
-  /** Ends the back-offs of a deployment's outage. The success began at this monotonic time. */
-  noteBack(deploymentId: DeploymentId | undefined, sinceMs: number): void {
-    for (const queue of this.#watching.get(deploymentId) ?? [])
-      if (!queue.range.awaitsSuccess) queue.noteBack(sinceMs);
+    if (active.retriedFrom === undefined) return;
+    active.answeredAtMs ??= this.#options.clock.monotonicMs();
+    active.retriedFrom.noteAnswer();
   }
 
   /**
-   * Starts the watched retries that would now go to another deployment, and returns the deployments
-   * for which the others wait. The node calls this every second, and probes those.
+   * Releases the calls that no longer go to the deployment for which they wait, and returns the
+   * deployments for which the others wait. The node calls this every second, and probes those.
    */
-  reviewWatched(schema: () => SchemaView): DeploymentId[] {
-    return [...this.#watching].flatMap(([id, queues]) => {
-      for (const queue of queues) if (hasMoved(queue.range, schema())) queue.noteBack(Infinity);
-      const isProbed = queues.values().some((it) => it.isWatching && !it.range.awaitsSuccess);
-      return (isProbed && id) || [];
+  reviewWaiting(schema: () => SchemaView): DeploymentId[] {
+    return [...this.#waiting].flatMap(([id, queues]) => {
+      for (const queue of queues) if (hasMoved(queue.range, schema())) queue.release();
+      return (queues.values().some((queue) => queue.awaitsDeployment) && id) || [];
     });
-  }
-
-  /** Notes that an attempt has got a response from its deployment, even if that is an error. */
-  noteReached(active: ActiveInvocation): void {
-    if (active.skipped !== undefined || this.#services.has(active.service))
-      this.#reachedAtMs.set(targetOf(active), this.#options.clock.nowMs());
-    if (this.#services.size === 0) return;
-    // A probe that is not pinned may have gone to a newer deployment than that of its range.
-    active.retriedFrom?.noteReached(active);
-    for (const queue of this.#services.get(active.service)?.values() ?? []) {
-      if (queue.range.deploymentId === active.lastDeploymentId) queue.noteReached(active);
-    }
-  }
-
-  /** Returns when this node last reached the invocation's deployment while retries waited. */
-  reachedAtMsOf(active: ActiveInvocation): number {
-    return this.#reachedAtMs.get(targetOf(active)) ?? 0;
   }
 
   #of(service: string, deploymentId?: DeploymentId): RetryQueue[] {
@@ -190,22 +144,19 @@ export class RetryQueues implements WatchedQueue {
     const queues = this.#services.get(range.service) ?? new Map<string, RetryQueue>();
     const queue = queues.get(range.name) ?? new RetryQueue(range, this.#options);
     this.#services.set(range.service, queues.set(range.name, queue));
-    if (!range.isWatched) return queue;
-    const watching = this.#watching.get(range.deploymentId) ?? new Set();
-    this.#watching.set(range.deploymentId, watching.add(queue));
+    if (!range.waits) return queue;
+    const waiting = this.#waiting.get(range.deploymentId) ?? new Set();
+    this.#waiting.set(range.deploymentId, waiting.add(queue));
     return queue;
   }
 }
 
 /** During a gradual release, each call keeps to its side. */
 function hasMoved({ service, deploymentId, isPinned }: RetryRange, schema: SchemaView): boolean {
+  if (deploymentId === undefined || schema.deployment(deploymentId) === undefined) return true;
   const isElsewhere = (handler: string) =>
     schema.splitOf?.(service, handler) === undefined &&
     schema.resolveHandler(service, handler)?.deploymentId !== deploymentId;
   const handlers = isPinned ? [] : schema.handlerNames(service);
   return handlers.length > 0 && handlers.every(isElsewhere);
-}
-
-function targetOf({ service, lastDeploymentId }: ActiveInvocation): string {
-  return `${lastDeploymentId}/${service}`;
 }

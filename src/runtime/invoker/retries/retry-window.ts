@@ -9,8 +9,6 @@ export const WINDOW_CHECK_INTERVAL_MS = 50;
  * only when the handler ends.
  */
 const TAKEN_MS = 250;
-/** A retry has reached its deployment if it has been open this long, and none has failed since. */
-const REACHED_MS = 1_500;
 export const WINDOW_MAX = 32_768;
 /**
  * Growth for each success. It is steep because a long handler shows its first success late: one
@@ -62,15 +60,6 @@ export class RetryWindow {
   add(active: ActiveInvocation): void {
     this.#retries.delete(active);
     this.#retries.add(active);
-  }
-
-  /** Whether a retry that began at `sinceMs` or later has got through. Times are monotonic. */
-  hasReached(sinceMs: number, nowMs: number): boolean {
-    return this.#retries.values().some((active) => {
-      const { stream, startedAtMs } = active;
-      if (stream === undefined || stream.isGatewayError || startedAtMs < sinceMs) return false;
-      return stream.hasHead || isSent(active, nowMs - REACHED_MS);
-    });
   }
 
   /**

@@ -106,6 +106,8 @@ class ResendableStream implements RequestStream, StreamHandlers {
   #kept: Uint8Array[] | undefined = [];
   #keptBytes = 0;
   #repetitions = 0;
+  /** True once a connection has closed under the request, which may have crashed its worker. */
+  #wasLost = false;
   #pause: ScheduledCall | undefined;
   #needsDrain = false;
   #isEnded = false;
@@ -187,9 +189,12 @@ class ResendableStream implements RequestStream, StreamHandlers {
   onError(error: TransportError): void {
     const isRefused = error.retrySafe && REFUSALS.has(error.code);
     if (!isRefused || this.#kept === undefined || this.#repetitions >= REPETITIONS_MAX) {
-      this.fail(error);
+      const { code, message, cause } = error;
+      const hidesLoss = this.#wasLost && code === "CONNECT_FAILED";
+      this.fail(hidesLoss ? new TransportError(code, message, { cause }) : error);
       return;
     }
+    this.#wasLost ||= error.code === "CONNECTION_LOST";
     if (error.code === "STREAM_REFUSED") this.noteOutcome(error.message);
     this.#repetitions += 1;
     this.#isLeaving = false;

@@ -7,14 +7,15 @@ const FAILING = { ...WATCHED, awaitsSuccess: true };
 
 test.each([
   ["due", {}, true, {}],
-  ["down", { ...WATCHED, skipped: {} }, false, { isDown: true }],
-  ["pinned", { skipped: {} }, true, { isDown: true, isPinned: true }],
-  ["watched", WATCHED, false, { isWatched: true }],
+  ["down", { ...WATCHED, skipped: {} }, false, { waits: true, skips: true }],
+  ["pinned", { skipped: {} }, true, { waits: true, skips: true, isPinned: true }],
+  ["watched", WATCHED, false, { waits: true }],
+  ["watched-pinned", WATCHED, true, { waits: true, isPinned: true }],
   [
     "watched-failing-pinned",
     FAILING,
     true,
-    { isWatched: true, awaitsSuccess: true, isPinned: true },
+    { isPinned: true },
   ],
 ])("the range %s keeps its stored name and its meaning", (kind, retry, isPinned, traits) => {
   for (const deploymentId of [undefined, "dp_1"]) {
@@ -24,9 +25,8 @@ test.each([
       name: `${kind}/${deploymentId ?? ""}/a/b`,
       service: "a/b",
       deploymentId,
-      isDown: false,
-      isWatched: false,
-      awaitsSuccess: false,
+      waits: false,
+      skips: false,
       isPinned: false,
       ...traits,
     });

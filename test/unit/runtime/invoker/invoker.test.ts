@@ -145,9 +145,10 @@ test.each([
   ["a command", "watched", sleep(1), 1],
   ["a wait", "watched", awaiting(17), 1],
   ["a suspension", "watched", suspension({ awaitingOn: { waitingSignals: [17] } }), 1],
-  ["an error", "watched", LONG_DELAY, 0],
+  ["an error", "watched", LONG_DELAY, 1],
+  ["a command", "due", sleep(1), 0],
 ])(
-  "%s of a handler starts the retries of a %s range, unless it is a failure",
+  "%s of a handler starts the retries of a %s range only if they wait for its deployment",
   (_, kind, sent, count) => {
     const { node, respond, offer } = start();
     const { renew } = offer(kind, 60_000);
@@ -306,15 +307,13 @@ test("the watchdog sees all queues", () => {
   expect(names).toEqual(["slots", "retries", "large-messages", "short-replays", "long-replays"]);
 });
 
-test("a closed invoker logs the failures that it has only counted, and stops probing", async () => {
-  const [warn, probe] = [vi.fn(), vi.fn(async () => true)];
+test("a closed invoker logs the failures that it has only counted", async () => {
+  const warn = vi.fn();
   const { node, invoker, invoke, retryIn } = start({
     logger: stub({ warn, info() {}, debug() {} }),
-    probe,
   });
-  const suspicion = stub<StoredRetry["suspicion"]>({ losses: 2, lifetimeMs: 0 });
   for (let count = 0; count < 30; count++) {
-    invoke({ retry: retryIn(0, { suspicion, budgetUsed: 0 }) });
+    invoke({ retry: retryIn(0, { budgetUsed: 0 }) });
     node.stream.fail("CONNECT_FAILED");
   }
 
@@ -322,5 +321,5 @@ test("a closed invoker logs the failures that it has only counted, and stops pro
   await new Promise(setImmediate);
 
   expect(warn).toHaveBeenLastCalledWith("Attempts keep failing", expect.anything());
-  expect([probe.mock.calls.length, invoker.nextDeadlineMs()]).toEqual([1, undefined]);
+  expect(invoker.nextDeadlineMs()).toBeUndefined();
 });

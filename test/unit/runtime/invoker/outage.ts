@@ -1,5 +1,5 @@
 import type { InvokerOptions } from "#runtime/invoker/index";
-import { FakeNode, type FakeStream } from "./fake-node.ts";
+import { DEPLOYMENT, FakeNode, type FakeStream } from "./fake-node.ts";
 import { END, output } from "./messages.ts";
 
 /** Invocations arrive a millisecond apart, and retry every second. */
@@ -8,6 +8,8 @@ export class Outage {
   readonly ids;
   /** How attempts fail. */
   fail = (stream: FakeStream): void => stream.fail("CONNECT_FAILED");
+  /** True if the probes of the node fail too. */
+  failsProbes = true;
   #streamCount = 0;
   #reportCount = 0;
 
@@ -27,7 +29,7 @@ export class Outage {
     });
   }
 
-  /** An outage in which all invocations skip their attempts: also the first have failed again. */
+  /** An outage in which all but a hundred invocations skip their attempts. */
   static large(count: number, maxAttempts = 10): Outage {
     const outage = new Outage(0, maxAttempts);
     outage.ids.push(...Array.from({ length: count }, () => outage.node.invoke()));
@@ -52,6 +54,8 @@ export class Outage {
         node.invoker.attemptFailureRecorded(id, token);
       }
       this.#reportCount = node.reports.length;
+      if (this.failsProbes && node.nowMs % 1_000 === 500)
+        node.invoker.retries.outages.noteDown(DEPLOYMENT);
       node.pass(1);
     }
     return this.#streamCount - before;

@@ -72,7 +72,7 @@ class RangeReader implements RetrySource {
   /** The rows up to here were due, and are renewed. */
   #due: RetryCursor = { dueAtMs: Number.MAX_SAFE_INTEGER };
   #firstMs = NEVER;
-  /** Early starts go round the range, so that one call that always fails is not the only probe. */
+  /** Early starts go round the range, so that calls that fail again do not hold up the others. */
   #early: RetryCursor | undefined;
   /** The earliest due time among the rows that the engine may not have yet. */
   #unflushedMs = NEVER;

@@ -16,14 +16,9 @@ const ERROR = attemptFailureOf("RT0007", "broken");
 const LOST = { documentedCode: "RT0010" };
 
 test.each<[AttemptResult, Some<ActiveInvocation>, object]>([
-  ["completed", { lastFinding: "suspected" }, { successes: 1, isSuspect: false }],
+  ["completed", {}, { successes: 1, result: "completed" }],
   ["suspended", { lastDeploymentId: undefined }, { successes: 0 }],
-  ["failed", { skipped: { count: 1 } }, { successes: 0, isSuspect: false, isProbing: false }],
-  [
-    "failed",
-    { skipped: { count: 0 }, lastFinding: "suspected" },
-    { isSuspect: true, isProbing: true },
-  ],
+  ["failed", {}, { successes: 0, result: "failed" }],
 ])("an attempt that has %s with %j is observed as %j", (result, fields, expected) => {
   const [noteSuccess, onAttemptFinished] = [vi.fn(), vi.fn()];
   const options = {
@@ -32,7 +27,7 @@ test.each<[AttemptResult, Some<ActiveInvocation>, object]>([
     observer: { onAttemptFinished },
   };
 
-  observeAttemptEnd(stub(options), activeWith({ lastFailure: ERROR, ...fields }), result);
+  observeAttemptEnd(stub(options), activeWith(fields), result, {});
 
   expect({
     ...onAttemptFinished.mock.lastCall?.[1],

@@ -56,7 +56,7 @@ test.each<[string, Given, Verdict, number]>([
   const call = { invocationId: ID, rejectionCount: earlier };
   const grant = { ...GRANT, backOffOn: ["429"], isolatesFailures };
 
-  const judged = judgeFailure({ ...given, message }, { grant, call, nowMs: 0 });
+  const { isCounted, ...judged } = judgeFailure({ ...given, message }, { grant, call, nowMs: 0 });
 
-  expect([judged, call.rejectionCount]).toEqual([verdict, rejectionCount]);
+  expect([judged, earlier + (isCounted ? 1 : 0)]).toEqual([verdict, rejectionCount]);
 });

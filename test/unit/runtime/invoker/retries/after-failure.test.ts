@@ -1,287 +1,153 @@
-// By default, the second attempt fails, and the default policy asks for a delay of two seconds.
-import { expect, test, vi } from "vitest";
-import type { AttemptEvent } from "#core/model/index";
-import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
+// Each table is a row of "After a failed attempt" in the manual. By default the third attempt
+// fails, and the default policy asks for a delay of two seconds.
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
 import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
-import {
-  concludeFailedAttempt,
-  type FailedAttempt,
-  lateRetryReportOf,
-} from "#runtime/invoker/retries/after-failure";
+import { decideAfterFailure, type FailureFacts } from "#runtime/invoker/retries/after-failure";
 import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
 import { stub } from "../../../stub.ts";
-import { activeWith, fakeTime, GRANT, NOW_MS, type Some } from "../parts.ts";
+import type { Some } from "../parts.ts";
 
-interface Given extends Some<ActiveInvocation> {
-  elsewhere?: "yes" | "maybe" | "no";
-  isLarge?: boolean;
-  isLimited?: boolean;
-  heldCount?: number;
-  /** Other calls of the handler, or the node's probes, fail too. */
-  isShared?: boolean;
-}
+type Given = Some<FailureFacts>;
 
-const ERROR: FailedAttempt = {
-  cause: attemptFailureOf("RT0007", "429"),
-  retryDelayMs: undefined,
-  neverStarted: false,
-};
-const LOST: FailedAttempt = { ...ERROR, cause: attemptFailureOf("RT0010", "lost"), path: "broken" };
-const FAILURES = {
-  error: ERROR,
-  delayed: { ...ERROR, retryDelayMs: 3_000 },
-  slowed: { ...ERROR, cause: attemptFailureOf("RT0007", "429 retry-after: 9") },
-  unstarted: { ...ERROR, neverStarted: true },
-  lost: LOST,
-  refused: { ...LOST, neverStarted: true, path: "refused", down: "unreachable" },
-  denied: { ...ERROR, neverStarted: true, down: "unreachable", retryDelayMs: 3_000 },
-  gateway: { ...ERROR, path: "broken", down: "gateway" },
-} satisfies Record<string, FailedAttempt>;
-const LIMITED = {
-  isLimited: true,
-  limits: { isMetered: true, grant: { ...GRANT, backOffOn: ["429"] } },
-};
-const [SHORT, LAST] = [{ budgetUsed: 1 }, { budgetUsed: 69 }];
-const policy = (fields: object) => ({ retryPolicy: { ...DEFAULT_RETRY_POLICY, ...fields } });
-const skipping = (count: number, forMs = 5_000) => ({
-  skipped: { count, sinceMs: NOW_MS, untilMs: NOW_MS + forMs },
+const [NOW_MS, HOUR] = [100_000_000, 3_600_000];
+const DOWN = { deployment: { downForMs: 0 } };
+const REFUSED: Given = { ...DOWN, failed: { origin: "connect", neverStarted: true } };
+const PROXIED: Given = { ...DOWN, failed: { origin: "path", cut: "at-proxy" } };
+const LOST: Given = { failed: { origin: "path", cut: "after-response", durationMs: 400 } };
+const [SHORT, LAST] = [{ retry: { budgetUsed: 1 } }, { retry: { budgetUsed: 69 } }];
+const CROWD = { isCrowded: true, policy: { maxAttempts: 5 } };
+const CHOSEN = { policy: { maxIntervalMs: 59_000 } };
+const FREE = { budgetUsed: 2, failuresSinceEntry: 2 };
+const skipping = (agoMs: number, leftMs: number) => ({
+  retry: { skipped: { count: 67, sinceMs: NOW_MS - agoMs, untilMs: NOW_MS + leftMs } },
 });
-const watched = (forMs: number) => ({ watchedUntilMs: NOW_MS + forMs });
-const [UNSKIPPED, UNWATCHED] = [
-  { skipped: undefined },
-  { watchedUntilMs: undefined, awaitsSuccess: false },
-];
-
-function fail(failed: FailedAttempt, given: Given) {
-  const { elsewhere, isLarge = false, isLimited = false, heldCount = 0, isShared = false } = given;
-  const active = activeWith({
-    attemptCount: 2,
-    budgetUsed: 2,
-    failuresSinceEntry: 2,
-    isFailing: true,
-    host: { storesRetries: () => true },
-    ...given,
-  });
-  const told: string[] = [];
-  const tell = (what: string) => () => void told.push(what);
-  const [note, onAttemptFinished] = [vi.fn(), vi.fn()];
-  const reach = {
-    noteFailure: tell("failure"),
-    watch: tell("watch"),
-    isReachedElsewhere: () => elsewhere,
-    wasDownAt: () => isShared,
-  };
-  const retries = {
-    countHeld: () => heldCount,
-    isOutageLarge: () => isLarge,
-    reachedAtMsOf: () => NOW_MS,
-    successes: { noteFailure: () => isShared },
-    noteBroken: tell("broken"),
-    noteUnreachable: tell("down"),
-  };
-  const options = {
-    ...fakeTime(),
-    random: { nextBelow: () => 0 },
-    reach,
-    observer: { onAttemptFinished },
-  };
-  const events: AttemptEvent[] = [];
-  const next = concludeFailedAttempt(
-    active,
-    events,
-    failed,
-    stub({ options, retries, log: { note }, heldRetriesMax: 5, isLimited }),
-  );
-  const [logged, observed] = [note.mock.lastCall?.[0].next, onAttemptFinished.mock.lastCall?.[1]];
-  const report = events[0]?.kind === "fail-attempt" ? events[0].limits : undefined;
-  return {
-    ...active,
-    next,
-    events,
-    report,
-    told,
-    logged,
-    observed,
-    delayMs: (active.nextRetryAtMs ?? 0) - NOW_MS,
-  };
-}
-
-function table(title: string, rows: [keyof typeof FAILURES, Given, object][]): void {
-  test.each(rows)(`${title}: %s with %j`, (name, given, expected) => {
-    expect(fail(FAILURES[name], given)).toMatchObject(expected);
-  });
-}
-
-table("a long or crowded back-off waits in the store, and frees the slots of its limits", [
-  [
-    "error",
-    {},
-    {
-      next: "queued",
-      delayMs: 2_000,
-      budgetUsed: 3,
-      hasUnstoredRetry: false,
-      report: undefined,
-      told: [],
-    },
-  ],
-  [
-    "error",
-    SHORT,
-    { hasUnstoredRetry: false, logged: { retryInMs: 1_000 }, observed: { isTransient: true } },
-  ],
-  [
-    "error",
-    { ...SHORT, heldCount: 4, isLimited: true },
-    { next: "held", report: { freesSlots: false } },
-  ],
-  [
-    "error",
-    { ...SHORT, heldCount: 5, isLimited: true },
-    { next: "queued", report: { freesSlots: true } },
-  ],
-  [
-    "error",
-    { host: {}, isLimited: true },
-    { next: "held", hasUnstoredRetry: true, report: { freesSlots: true } },
-  ],
-]);
-
-table("the first twenty back-off errors of a series count as no retries", [
-  [
-    "error",
-    LIMITED,
-    { delayMs: 0, budgetUsed: 2, failuresSinceEntry: 1, report: { freesSlots: true } },
-  ],
-  ["error", { ...LIMITED, failuresSinceEntry: 0 }, { failuresSinceEntry: 0 }],
-  [
-    "error",
-    { isFailing: false, rejectionCount: 20, lastStartAtMs: 7 },
-    { rejectionCount: 0, failingSinceMs: 7 },
-  ],
-  [
-    "slowed",
-    { ...LIMITED, rejectionCount: 20, isShared: true },
-    { delayMs: 9_000, budgetUsed: 3, ...UNWATCHED },
-  ],
-]);
-
-table("the last attempt is refunded if it was metered and not billed", [
-  ["unstarted", LAST, { next: "exhausted", events: [{ kind: "pause" }], logged: "pause" }],
-  ["lost", { ...LAST, ...LIMITED }, { report: undefined, observed: { isTransient: false } }],
-  ["refused", { ...LAST, ...LIMITED }, { report: { neverStarted: true, freesSlots: false } }],
-]);
-
-test("a last attempt that ends in a journal mismatch is refunded", () => {
-  expect(fail({ ...ERROR, idle: "mismatch" }, { ...LAST, ...LIMITED }).report).toMatchObject({
-    word: "",
-  });
+const lost = (losses: number) => ({
+  retry: { suspicion: { losses, lifetimeMs: 400, lostAtMs: NOW_MS - 5_000 } },
+  random: 0.5,
 });
 
-table("a call that has not started waits for a node that reaches its deployment", [
-  ["refused", { elsewhere: "yes" }, { delayMs: 10_000, budgetUsed: 2, ...skipping(0, 10_000) }],
-  ["refused", { elsewhere: "maybe", ...LAST }, { delayMs: 10_000 }],
-  ["refused", { elsewhere: "maybe" }, { budgetUsed: 3, ...skipping(0, 2_000) }],
-  ["refused", { elsewhere: "maybe", ...SHORT }, UNSKIPPED],
-  ["refused", { elsewhere: "yes", lastDeploymentId: undefined }, { told: [], ...UNWATCHED }],
-  ["lost", { elsewhere: "yes" }, { delayMs: 2_000, told: ["failure", "watch"], ...UNWATCHED }],
-  ["denied", { elsewhere: "yes" }, { delayMs: 3_000, told: ["failure"] }],
-  ["refused", { elsewhere: "no", ...skipping(0) }, { ...UNSKIPPED, ...watched(5_000) }],
-  ["refused", { elsewhere: "no", isLarge: true, ...skipping(0) }, skipping(0)],
-  ["refused", { elsewhere: "maybe", ...skipping(0) }, skipping(0)],
-]);
-
-table("in a large outage, a call waits until the time of its last attempt", [
-  [
-    "refused",
-    { isLarge: true, attemptCount: 1, ...policy({ maxAttempts: 5, maxIntervalMs: 60_001 }) },
-    skipping(1, 6_600),
-  ],
-  [
-    "refused",
-    { isLarge: true, isLimited: true, ...policy({ maxAttempts: 4 }) },
-    skipping(0, 2_000),
-  ],
-  ["refused", { isLarge: true, isLimited: true, ...SHORT }, UNSKIPPED],
-  [
-    "gateway",
-    { isLarge: true, ...SHORT, ...policy({ maxAttempts: 4 }) },
-    { delayMs: 3_300, ...skipping(1, 3_300) },
-  ],
-  ["gateway", { isLarge: true, ...policy({ maxAttempts: 4 }) }, UNSKIPPED],
-  ["gateway", { isLarge: true, attemptCount: 1 }, UNSKIPPED],
-  ["gateway", { isLarge: true, ...policy({ maxIntervalMs: 60_001 }) }, UNSKIPPED],
-  ["denied", { isLarge: true }, UNSKIPPED],
-  ["error", { isLarge: true }, UNSKIPPED],
-]);
-
-table("a probe counts as an attempt only if its handler may have run", [
-  [
-    "refused",
-    { elsewhere: "no", ...skipping(3) },
-    { delayMs: 5_000, budgetUsed: 2, failuresSinceEntry: 1, ...skipping(3) },
-  ],
-  [
-    "gateway",
-    { isLarge: true, ...skipping(3) },
-    { budgetUsed: 3, failuresSinceEntry: 2, ...skipping(2) },
-  ],
-  ["gateway", { isLarge: true, ...skipping(1) }, { delayMs: 5_000, ...UNSKIPPED }],
-  ["gateway", skipping(3), { delayMs: 2_000, ...UNSKIPPED }],
-  ["error", { isLarge: true, ...skipping(3) }, { delayMs: 2_000, ...UNSKIPPED }],
-  ["refused", skipping(3, 0), { budgetUsed: 3, ...UNSKIPPED }],
-]);
-
-table("a default back-off ends early only if the call is not its cause", [
-  ["refused", {}, { ...watched(2_000), awaitsSuccess: false, told: ["failure", "watch", "down"] }],
-  ["lost", { isShared: true, attemptCount: 1 }, { ...watched(2_000), told: ["failure", "down"] }],
-  ["error", { isShared: true }, { ...watched(2_000), awaitsSuccess: true, told: ["broken"] }],
-  ["delayed", { isShared: true }, UNWATCHED],
-  ["refused", SHORT, UNWATCHED],
-  ["refused", policy({ factor: 3 }), UNWATCHED],
-  ["refused", policy({ initialIntervalMs: 501 }), UNWATCHED],
-  ["refused", policy({ maxIntervalMs: 9_000 }), UNWATCHED],
-]);
-
-table("such a back-off goes on if its early attempt reaches no handler", [
-  [
-    "refused",
-    watched(5_000),
-    { delayMs: 5_000, budgetUsed: 2, failuresSinceEntry: 1, ...watched(5_000) },
-  ],
-  ["refused", watched(0), { budgetUsed: 3 }],
-  ["lost", watched(5_000), { budgetUsed: 3 }],
-  ["unstarted", { ...watched(5_000), awaitsSuccess: true }, { budgetUsed: 3, ...UNWATCHED }],
-]);
-
-const SUSPECT = { suspicion: { losses: 9, series: { trials: 9, crashes: 0 } } };
-
-table("a suspect gets no shorter delay than one that it already has", [
-  ["refused", SUSPECT, UNWATCHED],
-  ["refused", { ...SUSPECT, ...watched(5_000) }, { delayMs: 5_000 }],
-  ["refused", { ...SUSPECT, ...skipping(0) }, { delayMs: 5_000 }],
-  ["refused", { ...SUSPECT, elsewhere: "yes" }, { delayMs: 10_000 }],
-]);
-
-test.each<Some<ActiveInvocation>>([
-  { hasUnstoredRetry: false },
-  { phase: "recording" },
-  { host: {} },
-  { nextRetryAtMs: undefined },
-  { lastFailure: undefined },
-])("a back-off with %o is not stored late", (fields) => {
-  const host = { storesRetries: () => true };
-  const waiting = {
-    hasUnstoredRetry: true,
-    phase: "backing-off",
-    nextRetryAtMs: 1,
-    lastFailure: ERROR.cause,
-    host,
-  } as const;
-
-  const reports = [waiting, { ...waiting, ...fields }].map(
-    (it) => lateRetryReportOf(activeWith(it))?.kind,
+function decide(givens: readonly Given[]) {
+  const part = (name: keyof Given, usual: object) =>
+    Object.freeze(Object.assign(usual, ...givens.map((given) => given[name])));
+  const { retry, ...decision } = decideAfterFailure(
+    stub({
+      ...Object.assign({ nowMs: NOW_MS, random: 0 }, ...givens),
+      retry: part("retry", { ...FREE, attemptCount: 3, rejectionCount: 0 }),
+      failed: part("failed", { origin: "handler", cause: attemptFailureOf("RT0010", "No") }),
+      policy: part("policy", { ...DEFAULT_RETRY_POLICY }),
+      verdict: part("verdict", {}),
+      deployment: part("deployment", { sinceResponseMs: 5_000, sinceContactMs: 5_000 }),
+    }),
   );
+  return { ...retry, ...decision, code: retry.cause.documentedCode };
+}
 
-  expect(reports).toEqual(["fail-attempt", undefined]);
+const titles: string[] = [];
+
+function table(title: string, rows: [Given[], action: string, delayMs: number, more?: object][]) {
+  titles.push(title);
+  test.for(rows)(`${title}: %j`, ([givens, action, delayMs, more]) => {
+    expect(decide(givens)).toMatchObject({ action, delayMs, ...more });
+  });
+}
+
+table("the node could not read the call", [
+  [[{ failed: { origin: "node" } }], "retry", 2_000, FREE],
+  [[{ failed: { origin: "node" }, policy: { maxAttempts: 1 } }], "retry", 2_000],
+]);
+
+table("the handler, `Retry-After` or a limit sets the delay", [
+  [[LAST, { failed: { retryDelayMs: 7 } }], "retry", 7, { budgetUsed: 69, failuresSinceEntry: 3 }],
+  [[PROXIED, CROWD, { failed: { retryDelayMs: HOUR } }], "retry", HOUR],
+  [[{ failed: { retryDelayMs: 7 }, verdict: { delayMs: 9 } }], "retry", 9],
+  [[{ verdict: { isFree: true, isCounted: true, delayMs: 9 } }], "retry", 9, { ...FREE, rejectionCount: 1 }],
+  [[PROXIED, { verdict: { delayMs: 9_000 } }], "retry", 9_000, { budgetUsed: 3 }],
+]);
+
+table("a call that waited starts early, and cannot connect", [
+  [[REFUSED, skipping(9, 5)], "wait", 5, { ...FREE, ...skipping(9, 5).retry, watchedUntilMs: undefined }],
+  [[REFUSED, LAST, { retry: { watchedUntilMs: NOW_MS + 5 } }], "wait", 5],
+  [[REFUSED, { retry: { watchedUntilMs: NOW_MS } }], "wait", 2_000, { budgetUsed: 3 }],
+  [[PROXIED, skipping(9, 5)], "wait", 2_000, { budgetUsed: 3, skipped: undefined }],
+  [[DOWN, skipping(9, 5), { failed: { neverStarted: true } }], "retry", 2_000],
+]);
+
+table("only this machine cannot reach the deployment", [
+  [[REFUSED, { elsewhere: "yes" }], "wait", 10_000, FREE],
+  [[REFUSED, LAST, { elsewhere: "maybe" }], "wait", 10_000],
+  [[REFUSED, LAST, { elsewhere: "maybe", policy: { onMaxAttempts: "kill" } }], "wait", 10_000],
+  [[REFUSED, { elsewhere: "maybe", policy: { initialIntervalMs: 2_501 } }], "wait", 10_000, FREE],
+  [[REFUSED, { elsewhere: "maybe", policy: { initialIntervalMs: 2_500 } }], "retry", 10_000],
+  [[REFUSED, { elsewhere: "maybe" }], "wait", 2_000],
+  [[REFUSED, LAST, { elsewhere: "no" }], "pause", 0],
+]);
+
+table("it was the policy's last attempt", [
+  [[LAST], "pause", 0],
+  [[{ retry: { budgetUsed: 68 } }], "retry", 60_000],
+  [[LAST, { policy: { maxAttempts: undefined } }], "retry", 60_000],
+  [[LOST, lost(9), { policy: { maxAttempts: 3, onMaxAttempts: "kill" } }], "kill", 0],
+  [[REFUSED, skipping(HOUR, 0), { deployment: { downForMs: HOUR } }], "pause", 0],
+  [[REFUSED, skipping(HOUR, 0), { deployment: { downForMs: HOUR / 2 } }], "wait", 60_000, { budgetUsed: 36 }],
+  [[REFUSED, skipping(2 * HOUR, -HOUR), { deployment: { downForMs: 5_000 } }], "wait", 2_000],
+  [[PROXIED, skipping(HOUR, 1), { deployment: { downForMs: 9 * HOUR } }], "wait", 60_000],
+  [[skipping(HOUR, 0), { deployment: { downForMs: HOUR } }], "retry", 2_000],
+]);
+
+const UP = { deployment: { downForMs: undefined } };
+const MUTE: Given = { failed: { cut: "before-response" } };
+
+table("the call has lost its worker twice or more, without progress", [
+  [[LOST, { random: 0.5 }], "retry", 2_300, { suspicion: { losses: 1, lostAtMs: NOW_MS }, cause: { failure: { message: "No" } } }],
+  [[LOST, lost(1)], "retry", 6_300, { losses: 2, cause: { failure: { message: expect.stringMatching(/^No\. .*different times$/) } } }],
+  [[LOST, lost(2), DOWN], "retry", 17_300, { losses: 3, budgetUsed: 3 }],
+  [[LOST, lost(3)], "retry", 32_300, { code: "RT0010" }],
+  [[LOST, lost(4)], "retry", 62_300, { code: "CRASHES_WORKER" }],
+  [[LOST, lost(9)], "retry", 1_802_300],
+  [[LOST, lost(3), { failed: { durationMs: 1_500 } }], "retry", 32_300],
+  [[LOST, lost(3), { failed: { durationMs: 1_501 } }], "retry", 6_300, { suspicion: { losses: 3, lifetimeMs: 1_501 } }],
+  [[LOST, lost(3), { failed: { durationMs: 9 } }], "retry", 32_300, { suspicion: { lifetimeMs: 400 } }],
+  [[LOST, lost(1), { failed: { durationMs: 9 } }], "retry", 6_300, { suspicion: { lifetimeMs: 9 } }],
+  [[LOST, lost(1), { failed: { durationMs: 9_000 } }], "retry", 6_300, { losses: 2 }],
+  [[LOST, lost(9), { failed: { hasProgress: true } }], "retry", 2_300, { suspicion: { losses: 1 } }],
+  [[lost(9)], "retry", 2_300, { suspicion: undefined }],
+  [[REFUSED, CROWD, lost(9)], "retry", 2_300, { losses: undefined, suspicion: { losses: 9 } }],
+  [[LOST, MUTE, lost(1)], "retry", 2_300],
+  [[LOST, MUTE, lost(1), { deployment: { sinceContactMs: 4_999 } }], "retry", 6_300],
+  [[PROXIED, UP, lost(1), { deployment: { sinceContactMs: 0 } }], "retry", 2_300],
+  [[PROXIED, UP, lost(1), { deployment: { sinceResponseMs: 0 } }], "retry", 6_300],
+  [[PROXIED, lost(1), { deployment: { sinceResponseMs: 0 } }], "wait", 2_300],
+]);
+
+table("the deployment is down, and a hundred calls of the service retry there", [
+  [[REFUSED, CROWD], "wait", 6_600, { skipped: { count: 1, sinceMs: NOW_MS, untilMs: NOW_MS + 6_600 } }],
+  [[PROXIED, CROWD, { isLimited: true, retry: { failuresSinceEntry: 0 } }], "wait", 6_600],
+  [[REFUSED, CROWD, SHORT], "wait", 7_900],
+  [[REFUSED, CROWD, SHORT, { isLimited: true }], "retry", 1_000],
+  [[REFUSED, CROWD, CHOSEN, { retry: { failuresSinceEntry: 1 } }], "wait", 6_600],
+  [[REFUSED, CROWD, CHOSEN, { retry: { failuresSinceEntry: 0 } }], "retry", 2_000],
+  [[REFUSED, CROWD, CHOSEN, { policy: { maxAttempts: 4 } }], "retry", 2_000],
+]);
+
+table("the deployment is down, and the policy has the default delays", [
+  [[REFUSED], "wait", 2_000, { watchedUntilMs: NOW_MS + 2_000, skipped: undefined }],
+  [[REFUSED, SHORT], "retry", 1_000],
+  [[REFUSED, CHOSEN], "retry", 2_000],
+  [[PROXIED, UP], "retry", 2_000],
+]);
+
+table("anything else", [
+  [[DOWN, CROWD], "retry", 2_000, { budgetUsed: 3, failuresSinceEntry: 3, dueAtMs: NOW_MS + 2_000 }],
+  [[{ failed: { origin: "registry" } }], "retry", 2_000, { budgetUsed: 3, failuresSinceEntry: 2 }],
+  [[{ retry: { lostCount: 2 }, failed: { hasLostStep: true } }], "retry", 2_000, { lostCount: 3 }],
+  [[{ retry: { lostCount: 2 }, failed: { hasProgress: true } }], "retry", 2_000, { lostCount: undefined, failuresSinceEntry: 1 }],
+  [[{ retry: { awaitsSuccess: true, watchedUntilMs: 1 } }], "retry", 2_000, { awaitsSuccess: undefined, watchedUntilMs: undefined }],
+]);
+
+test("the manual prints these rows, in this order", () => {
+  const page = readFileSync(new URL("../../../../../docs/reference/retries.md", import.meta.url));
+  const section = /^## After a failed attempt$(.*?)^## /ms.exec(`${page}`)?.[1] ?? "";
+
+  expect([...section.matchAll(/^\| (.*?) \|/gm)].slice(1).map(([, it]) => it)).toEqual(titles);
 });

@@ -1,50 +1,78 @@
 // Method: an invoker with a hand-driven clock, which keeps all retries in memory, as it does before
 // the format stores them. `simulation/retry-table.test.ts` has the same outages with a store.
 import { expect, test } from "vitest";
-import { assertPresent } from "#base/assert";
-import type { InvocationId } from "#core/model/index";
-import { DEPLOYMENT, type FakeStream, OBJECT, OTHER_DEPLOYMENT, SERVICE } from "../fake-node.ts";
+import { Outages } from "#runtime/invoker/retries/outages";
+import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
+import { DEPLOYMENT, type FakeStream, OBJECT, OTHER_DEPLOYMENT } from "../fake-node.ts";
 import { kindsOf, startOf } from "../observations.ts";
 import { answer, Outage } from "../outage.ts";
 
-const statusIn =
-  ({ node }: Outage) =>
-  (id: InvocationId) =>
-    assertPresent(node.invoker.status(id), "it waits");
+const pausedIn = ({ node }: Outage) => kindsOf(node.events).filter((it) => it === "pause").length;
+const refuse = (stream: FakeStream) => stream.fail("CONNECT_FAILED");
+const statusOf =
+  (status: number, headers = {}) =>
+  (stream: FakeStream) => {
+    stream.head(status, headers);
+    stream.end();
+  };
 
-test("only probes try to connect, and all show their error and their last attempt's time", () => {
+type Seen = ["down" | "call" | "probe" | "removed", atMs: number, sentAtMs?: number];
+
+test.each<[Seen[], downForMs: number | undefined, responseMs: number, contactMs: number]>([
+  [[], undefined, Infinity, Infinity],
+  [[["down", 0], ["down", 14_999]], 20_000, Infinity, Infinity],
+  [[["down", 0], ["down", 15_000]], 5_000, Infinity, Infinity],
+  [[["down", 5_000]], undefined, Infinity, Infinity],
+  [[["down", 9_000], ["call", 9_500, 8_999]], 11_000, Infinity, Infinity],
+  [[["down", 9_000], ["probe", 9_500, 9_000], ["probe", 12_000]], undefined, 11_000, 8_000],
+  [[["call", 3_000], ["call", 4_000, 1_000]], undefined, 17_000, 17_000],
+  [[["down", 9_000], ["removed", 9_000]], undefined, Infinity, Infinity],
+])("at 20 s, after %j, a deployment has been down for %s ms", (seen, ...expected) => {
+  let nowMs = 0;
+  const outages = new Outages({ nowMs: () => 0, monotonicMs: () => nowMs }, () => undefined);
+  for (const [what, atMs, sentAtMs = atMs] of seen) {
+    nowMs = atMs;
+    outages.retain(() => what !== "removed");
+    if (what === "down") outages.noteDown(DEPLOYMENT);
+    else if (what !== "removed") outages.noteUp(DEPLOYMENT, sentAtMs, what);
+  }
+
+  nowMs = 20_000;
+
+  expect(Object.values(outages.stateOf(DEPLOYMENT))).toEqual(expected);
+});
+
+test("a hundred calls make their retries, and the others show their last attempt's time", () => {
   const outage = Outage.large(600);
   const { node, ids } = outage;
 
-  expect(outage.stayDown(3_000)).toBe(30);
-  for (const { phase, nextRetryAtMs = 0, lastFailure } of ids.map(statusIn(outage))) {
-    expect([phase, lastFailure?.documentedCode]).toEqual(["backing-off", "RT0010"]);
-    expect((nextRetryAtMs - node.nowMs + 4_050) / 9_000).toBeCloseTo(1.12, 1);
-  }
-});
-
-test("few invocations make all their retries, and keep to their times", () => {
-  const outage = new Outage(99);
-
-  expect(outage.stayDown(1_100)).toBe(99);
-  outage.comeBack();
-  expect(outage.take()).toEqual([]);
+  expect(outage.stayDown(3_000)).toBe(300);
+  for (const status of ids.slice(100).map((id) => node.invoker.status(id)))
+    expect(status).toMatchObject({ phase: "backing-off", lastFailure: { documentedCode: "RT0010" } });
+  const waits = ids.map((id) => (node.invoker.status(id)?.nextRetryAtMs ?? 0) - node.nowMs);
+  expect(new Set(waits)).toEqual(new Set([950, 6_000]));
 });
 
 test("each is paused at the time of its policy, by an attempt of its own", () => {
   const outage = Outage.large(200, 5);
-  const paused = () => kindsOf(outage.node.events).filter((kind) => kind === "pause").length;
 
   outage.stayDown(2_950);
-  expect(paused()).toBe(0);
-  expect(outage.stayDown(500)).toBeGreaterThanOrEqual(200);
-  expect(paused()).toBe(200);
-  expect(outage.node.invoker.nextDeadlineMs()).toBeUndefined();
+  expect(pausedIn(outage)).toBe(0);
+  expect(outage.stayDown(500)).toBe(200);
+  expect([pausedIn(outage), outage.node.invoker.nextDeadlineMs()]).toEqual([200, undefined]);
 });
 
-test("all start as fast as the deployment answers, each once, and none that has left", () => {
-  const outage = Outage.large(500);
-  for (const id of outage.ids.slice(0, 50)) outage.node.invoker.abort(id);
+test("a process that has stood still for hours charges no skipped attempt", () => {
+  const outage = Outage.large(300, 10);
+
+  outage.node.nowMs += 7_200_000;
+  outage.stayDown(3_000);
+
+  expect(pausedIn(outage)).toBe(0);
+});
+
+test("all start as fast as the deployment answers, each once", () => {
+  const outage = Outage.large(550);
 
   outage.comeBack();
 
@@ -54,19 +82,17 @@ test("all start as fast as the deployment answers, each once, and none that has 
     for (const stream of streams) answer(stream);
     outage.node.pass(0);
   }
-  // The successes of the first batch widen the window for all others.
-  expect(batches).toEqual([128, 322]);
-  expect(outage.stayDown(2_000)).toBe(0);
-  expect(outage.node.invoker.statistics().invocations).toBe(0);
+  // The successes of the first batch widen the window. A hundred keep the delay of their policy.
+  expect([batches, outage.node.invoker.statistics().invocations]).toEqual([[128, 322], 100]);
 });
 
 test("a slow deployment does not hold up the recovery of another", () => {
-  const outage = Outage.large(200);
+  const outage = Outage.large(300);
   const { node } = outage;
   node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
   node.schema.latest = OTHER_DEPLOYMENT;
   for (let count = 0; count < 300; count++) node.invoke();
-  outage.stayDown(1);
+  outage.stayDown(1_050);
   outage.comeBack();
   expect(outage.take()).toHaveLength(128);
 
@@ -76,103 +102,20 @@ test("a slow deployment does not hold up the recovery of another", () => {
   expect(outage.take()).toHaveLength(128);
 });
 
-test("an early attempt that fails changes neither the policy nor the time of the retry", () => {
-  const outage = Outage.large(200, 3);
-  const times = () => outage.ids.map(statusIn(outage)).map((status) => status.nextRetryAtMs);
+test("an early attempt that is refused changes no count, and not the time of the retry", () => {
+  const outage = Outage.large(300, 4);
+  const times = () => outage.ids.map((id) => outage.node.invoker.status(id)?.nextRetryAtMs);
   const before = times();
 
   outage.comeBack();
 
-  expect(outage.stayDown(50)).toBe(128);
-  expect(times()).toEqual(before);
-});
-
-test.each([
-  ["an error", (probe: FakeStream) => probe.answer(500), 1],
-  ["a head, and works on", (probe: FakeStream) => probe.head(), 300],
-  ["nothing, but does not fail", () => undefined, 1_900],
-])("once a probe gets %s, the others start", (_, respond, durationMs) => {
-  const outage = Outage.large(200);
-  while (outage.node.invoker.atWork(false).length === 0) outage.node.pass(1);
-
-  outage.take().forEach(respond);
-  outage.node.pass(durationMs);
-
-  expect(outage.take().length).toBeGreaterThan(100);
-});
-
-test("probes take turns, so a call that always fails hides no recovery", () => {
-  const outage = Outage.large(600);
-  outage.node.reports.length = 0;
-
-  outage.node.pass(1_000);
-  for (const stream of outage.take()) outage.fail(stream);
-
-  expect(new Set(outage.node.reports.map(({ id }) => id)).size).toBe(10);
-});
-
-test("an early attempt that fails is not among the retries that a step counts", () => {
-  const outage = Outage.large(200);
+  expect([outage.stayDown(50), times()]).toEqual([128, before]);
   outage.comeBack();
-  outage.stayDown(100);
-
-  outage.comeBack();
-
-  expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(1);
-});
-
-test("an answer on a connection from before the outage starts none", () => {
-  const outage = Outage.large(200);
-  outage.node.invoke();
-  const [old] = outage.take();
-  outage.stayDown(1_100);
-
-  answer(old as FakeStream);
-  outage.node.pass(0);
-
-  expect(outage.take()).toEqual([]);
-});
-
-test("after a registration, a probe that succeeds elsewhere starts the others", () => {
-  const outage = Outage.large(200);
-  const { node } = outage;
-  node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
-  node.schema.latest = OTHER_DEPLOYMENT;
-
-  node.pass(300);
-  outage.take().forEach(answer);
-  node.pass(0);
-
-  expect(outage.take().length).toBeGreaterThan(100);
-});
-
-test("the failing probes of pinned calls do not stop the others' way to a newer deployment", () => {
-  const outage = new Outage(0);
-  const { node } = outage;
-  const pinned = { pinnedDeploymentId: DEPLOYMENT, pinnedProtocolVersion: 6 };
-  const old = Array.from({ length: 50 }, () => node.invoke(SERVICE, pinned));
-  for (const invocationId of old)
-    node.invoker.invoke(node, { invocationId, token: 2, target: SERVICE, pinnedId: DEPLOYMENT });
-  for (let count = 0; count < 300; count++) node.invoke();
-  outage.stayDown(1_050);
-  node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
-  node.schema.latest = OTHER_DEPLOYMENT;
-  const isOld = ({ request }: FakeStream) =>
-    request.headers.some(([, value]) => old.includes(value as InvocationId));
-
-  // The old deployment refuses a probe whenever the new one has some calls to answer.
-  for (let round = 0; round < 4; round++) {
-    node.pass(1_000);
-    const streams = outage.take();
-    for (const stream of streams.filter(isOld)) outage.fail(stream);
-    for (const stream of streams.filter((each) => !isOld(each))) answer(stream);
-  }
-
-  expect(node.invoker.statistics().invocations).toBe(old.length);
+  expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(2);
 });
 
 test("a retry that an operator asks for is made", () => {
-  const outage = new Outage(200);
+  const outage = Outage.large(200);
 
   for (const id of outage.ids) outage.node.invoker.retryNow(id);
 
@@ -185,77 +128,42 @@ test("an attempt that is repeated is not among the retries that a step counts", 
   outage.node.invoker.repeatAttempt(outage.node.invoke());
   outage.stayDown(1);
 
-  expect(outage.take()).toHaveLength(1);
   expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(0);
-});
-
-function behindProxy(fail: (stream: FakeStream) => void, maxAttempts = 100): Outage {
-  const outage = new Outage(0, maxAttempts);
-  outage.fail = fail;
-  for (let count = 0; count < 500; count++) outage.node.invoke();
-  return outage;
-}
-
-test.each([502, 503])("a proxy's %i is one fault after five seconds of it", (status) => {
-  const outage = behindProxy((stream) => stream.answer(status));
-
-  outage.stayDown(6_500);
-  expect(outage.stayDown(6_000)).toBe(50);
-  outage.comeBack();
-  expect(outage.take()).toHaveLength(128);
+  expect([outage.stayDown(1), pausedIn(outage)]).toEqual([1, 1]);
 });
 
 test.each([
-  [429, {}],
-  [500, {}],
-  [504, {}],
-  [503, { "retry-after": "1" }],
-])("every retry is made after status %i with the headers %j", (status, headers) => {
-  const outage = behindProxy((stream) => {
-    stream.head(status, headers);
-    stream.end();
-  });
+  [502, {}, true, 100],
+  [503, {}, true, 100],
+  [504, {}, true, 100],
+  [503, {}, false, 300],
+  [429, {}, true, 300],
+  [501, {}, true, 300],
+  [505, {}, true, 300],
+  [503, { "retry-after": "1" }, true, 300],
+])("after status %i with %j, and failed probes: %s, %i of 300 retry", (status, headers, failsProbes, count) => {
+  const outage = Object.assign(new Outage(0), { fail: statusOf(status, headers), failsProbes });
+  for (let sent = 0; sent < 300; sent++) outage.node.invoke();
+  outage.stayDown(1_500);
 
-  expect(outage.stayDown(10_500)).toBe(11 * 500);
-});
-
-test("every retry is made, and none early, while other calls get through the proxy", () => {
-  const outage = behindProxy((stream) => stream.answer(503));
-  outage.stayDown(500);
-
-  for (let round = 0; round < 4; round++) {
-    // Some handlers work for a long time before their first message.
-    outage.node.invoke();
-    outage.take().forEach(round === 0 ? answer : (stream) => stream.head());
-    expect(outage.stayDown(4_000)).toBe(4 * 500);
-  }
-});
-
-test("a proxy's error of an hour ago does not count towards the five seconds", () => {
-  const outage = behindProxy((stream) => stream.answer(503));
-  outage.stayDown(1);
-
-  outage.node.nowMs += 3_600_000;
-
-  expect(outage.stayDown(2_500)).toBe(3 * 500);
+  expect(outage.stayDown(2_000)).toBe(2 * count);
 });
 
 test("a call makes every retry while those of another service skip theirs", () => {
-  const outage = new Outage(150);
-  outage.node.invoke(OBJECT);
+  const outage = Outage.large(150);
+  const id = outage.node.invoke(OBJECT);
 
   outage.stayDown(3_100);
 
-  expect(outage.node.streams.filter(({ request }) => request.path.includes("/Obj/"))).toHaveLength(
-    4,
-  );
+  expect(outage.node.invoker.status(id)?.retryCount).toBe(4);
 });
 
 test("early attempts through a proxy stay within the attempts of their policy", () => {
-  const outage = behindProxy((stream) => stream.answer(502), 12);
+  const outage = Outage.large(200, 12);
   const { node } = outage;
+  outage.fail = statusOf(502);
   const id = node.invoke();
-  outage.stayDown(6_500);
+  outage.stayDown(1_100);
 
   for (let count = 0; count < 20; count++) {
     node.invoker.retryNow(id);
@@ -268,22 +176,31 @@ test("early attempts through a proxy stay within the attempts of their policy", 
 test("a second outage does not charge the attempts that a call has skipped in the first", () => {
   const outage = Outage.large(300, 5);
   outage.comeBack();
-  const started = outage.take();
-  answer(started[0] as FakeStream);
   outage.node.pass(10_000);
 
-  for (const stream of started.slice(1)) outage.fail(stream);
   outage.stayDown(10);
 
-  expect(kindsOf(outage.node.events)).not.toContain("pause");
+  expect(pausedIn(outage)).toBe(0);
 });
 
-test("after a proxy's error, the first retry of each call is made, and the second is skipped", () => {
-  const outage = behindProxy((stream) => stream.answer(503));
-  outage.stayDown(6_500);
-  const ids = Array.from({ length: 50 }, () => outage.node.invoke());
+test.each([
+  ["refused connections", refuse, {}, 3],
+  ["a proxy's 502", statusOf(502), {}, 3],
+  ["a policy that sets no delay", refuse, { maxAttempts: 8 }, 3],
+  ["the policy's first interval", refuse, { initialIntervalMs: 501 }, 0],
+  ["the policy's factor", refuse, { factor: 3 }, 0],
+  ["the policy's longest interval", refuse, { maxIntervalMs: 30_000 }, 0],
+  ["Retry-After", statusOf(503, { "retry-after": "30" }), {}, 0],
+  ["errors of the deployment", statusOf(500), {}, 0],
+])("only default delays of an outage end with it: %s", (_, fail, policy, count) => {
+  const outage = Object.assign(new Outage(0), { fail });
+  const { node } = outage;
+  const retryPolicy = { ...DEFAULT_RETRY_POLICY, ...policy };
+  node.schema.options = { ...node.schema.options, retryPolicy };
+  for (let sent = 0; sent < 3; sent++) node.invoke();
+  outage.stayDown(8_000);
 
-  outage.stayDown(3_000);
+  outage.comeBack();
 
-  expect(ids.map(statusIn(outage)).map(({ retryCount }) => retryCount)).toEqual(ids.map(() => 2));
+  expect(outage.take()).toHaveLength(count);
 });

@@ -1,77 +1,19 @@
 import { describe, expect, test } from "vitest";
-import type { Random } from "#base/random";
 import { parseRetryAfter } from "#runtime/invoker/retries/retry-after";
 import {
   DEFAULT_RETRY_POLICY,
-  decideRetry,
+  boundedDelayMs,
+  policyDelayMs,
   RETRY_DELAY_MS_MAX,
   skipAttempts,
 } from "#runtime/invoker/retries/retry-policy";
 
-const NO_JITTER = { nextBelow: () => 0, nextBytes: () => new Uint8Array(0) };
-const FULL_JITTER = { ...NO_JITTER, nextBelow: (bound: number) => bound - 1 };
+test("delays grow by the factor up to the longest one, and jitter adds up to 30 percent", () => {
+  const delays = [0, 1, 2, 6, 7, 1e6].map((count) => policyDelayMs(DEFAULT_RETRY_POLICY, count, 0));
 
-function delays(policy: typeof DEFAULT_RETRY_POLICY, random: Random = NO_JITTER): number[] {
-  const result: number[] = [];
-  for (let budgetUsed = 0; ; budgetUsed++) {
-    const decision = decideRetry(
-      policy,
-      { budgetUsed, requestedDelayMs: undefined, attemptCount: 1 },
-      random,
-    );
-    if (decision.kind === "exhausted") return result;
-    result.push(decision.delayMs);
-  }
-}
-
-test("delays grow by the factor up to the longest one, 69 retries by default", () => {
-  const list = delays(DEFAULT_RETRY_POLICY);
-
-  expect(list).toHaveLength(69);
-  expect(list.slice(0, 9)).toEqual([500, 1000, 2000, 4000, 8000, 16_000, 32_000, 60_000, 60_000]);
-});
-
-test("jitter adds less than 30 percent", () => {
-  const [first] = delays(DEFAULT_RETRY_POLICY, FULL_JITTER);
-
-  expect(first).toBeGreaterThan(649);
-  expect(first).toBeLessThan(650);
-});
-
-test("one attempt means no retry", () => {
-  expect(delays({ ...DEFAULT_RETRY_POLICY, maxAttempts: 1 })).toEqual([]);
-  const decision = decideRetry(
-    { ...DEFAULT_RETRY_POLICY, maxAttempts: 1, onMaxAttempts: "kill" },
-    { budgetUsed: 0, requestedDelayMs: undefined, attemptCount: 1 },
-    NO_JITTER,
-  );
-  expect(decision).toEqual({ kind: "exhausted", onMaxAttempts: "kill" });
-});
-
-test("without a limit there is always another attempt, with a finite delay", () => {
-  const policy = { ...DEFAULT_RETRY_POLICY, maxAttempts: undefined };
-  const failed = { budgetUsed: 1_000_000, requestedDelayMs: undefined, attemptCount: 1 };
-
-  expect(decideRetry(policy, failed, NO_JITTER)).toMatchObject({ delayMs: 60_000 });
-});
-
-test("a requested delay is used as it is, up to a year, and costs no budget", () => {
-  const exhausted = { ...DEFAULT_RETRY_POLICY, maxAttempts: 1 };
-
-  expect(
-    decideRetry(exhausted, { budgetUsed: 9, requestedDelayMs: 0, attemptCount: 1 }, FULL_JITTER),
-  ).toEqual({
-    kind: "retry",
-    delayMs: 0,
-    usesBudget: false,
-  });
-  expect(
-    decideRetry(
-      exhausted,
-      { budgetUsed: 9, requestedDelayMs: Number.MAX_SAFE_INTEGER, attemptCount: 1 },
-      NO_JITTER,
-    ),
-  ).toMatchObject({ delayMs: RETRY_DELAY_MS_MAX });
+  expect(delays).toEqual([500, 1000, 2000, 32_000, 60_000, 60_000]);
+  expect(policyDelayMs(DEFAULT_RETRY_POLICY, 0, 1)).toBe(650);
+  expect(policyDelayMs({ ...DEFAULT_RETRY_POLICY, initialIntervalMs: 0 }, 1e6, 0)).toBe(0);
 });
 
 describe("Retry-After", () => {
@@ -96,16 +38,14 @@ describe("Retry-After", () => {
   });
 });
 
-test("retries without a delay are made at once, then ever later", () => {
-  const policy = { ...DEFAULT_RETRY_POLICY, initialIntervalMs: 0, maxAttempts: undefined };
-  const delayOf = (attemptCount: number, requestedDelayMs?: number) =>
-    decideRetry(policy, { budgetUsed: 0, requestedDelayMs, attemptCount }, NO_JITTER);
-
-  expect(delayOf(10)).toMatchObject({ delayMs: 0 });
-  expect(delayOf(20)).toMatchObject({ delayMs: 10 });
-  expect(delayOf(1, 0)).toMatchObject({ delayMs: 0 });
-  expect(delayOf(1_000_000, 0)).toMatchObject({ delayMs: 100 });
-  expect(delayOf(1_000_000, 5000)).toMatchObject({ delayMs: 5000 });
+test.each([
+  [0, 10, 0],
+  [0, 20, 10],
+  [0, 1_000_000, 100],
+  [5_000, 1_000_000, 5_000],
+  [Number.MAX_SAFE_INTEGER, 1, RETRY_DELAY_MS_MAX],
+])("a delay of %i ms after attempt %i becomes %i", (delayMs, attemptCount, boundedMs) => {
+  expect(boundedDelayMs(delayMs, attemptCount)).toBe(boundedMs);
 });
 
 test.each([

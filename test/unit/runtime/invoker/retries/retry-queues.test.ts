@@ -8,7 +8,7 @@ import { stub } from "../../../stub.ts";
 import { DEPLOYMENT, OBJECT, OTHER_DEPLOYMENT } from "../fake-node.ts";
 import { activeWith, fakeTime, MONOTONIC_MS, NOW_MS, type Some } from "../parts.ts";
 
-const DOWN = { skipped: {} };
+const DOWN = { skipped: { count: 1, sinceMs: 0, untilMs: 1 } };
 const ELSEWHERE = { lastDeploymentId: OTHER_DEPLOYMENT };
 const call = (fields: Some<ActiveInvocation> = {}) =>
   activeWith({ startedAtMs: MONOTONIC_MS, ...fields });
@@ -39,8 +39,9 @@ function start() {
     queues.offer(source);
     return source;
   };
-  const hold = (fields: Some<ActiveInvocation> = {}) => {
+  const hold = (fields: Some<ActiveInvocation> = {}, retry = {}) => {
     const active = call({ phase: "backing-off", ...fields });
+    active.noteFailure({ ...active.retryOfAttempt(), ...retry });
     queues.hold(active);
     return active;
   };
@@ -48,7 +49,8 @@ function start() {
     renewals.shift()?.(isApplied);
     return time.passSlowly(0);
   };
-  return { ...time, queues, started, offer, hold, confirm };
+  const comeBack = (id = DEPLOYMENT) => queues.outages.noteUp(id, MONOTONIC_MS, "probe");
+  return { ...time, comeBack, queues, started, offer, hold, confirm };
 }
 
 test.each([
@@ -56,9 +58,6 @@ test.each([
   ["due", 3, -5, "3 of 3 at 0"],
   ["watched", 1_000, 2_000, "128 of 1000 at 2000"],
   ["down", 1_000, 50, "128 of 1000 at 50"],
-  ["down", 1_000, 2_000, "1 of 1000 early at 100"],
-  ["down", 99, 2_000, "1 of 99 early at 600"],
-  ["down", 3, 2_000, "1 of 3 early at 1000"],
 ])(
   "a %s range with %i retries that are due in %i ms renews %s",
   (kind, count, dueInMs, renewal) => {
@@ -115,37 +114,25 @@ test.each([
   for (const active of calls) queues.track(active, range.name);
   pass(0);
 
-  for (const active of calls.slice(0, 2)) active.phase = "over";
-  if (responds) queues.noteReached(call());
+  for (const active of calls.slice(0, 9)) active.phase = "over";
+  if (responds) queues.noteAnswer(calls[0] as ActiveInvocation);
   pass(100);
 
-  expect(started).toEqual([`2 of 1000 at ${atMs}`]);
+  expect(started).toEqual([`9 of 1000 at ${atMs}`]);
 });
 
-test("probes keep their interval, wait for their failure's record, and end with a response", () => {
-  const { queues, offer, hold, pass, started } = start();
-  const [first, second] = [
-    hold({ ...DOWN, phase: "recording" }),
-    hold(DOWN),
-    hold(DOWN),
-    hold(DOWN),
-  ] as const;
+test("released retries start once their failure is recorded", () => {
+  const { offer, hold, pass, comeBack, started } = start();
+  const [first] = [hold({ phase: "recording" }, DOWN), hold({}, DOWN)] as const;
   offer("down", 95);
   pass(600);
+
+  comeBack();
+  pass(70);
   first.phase = "backing-off";
-  pass(1_300);
+  pass(100);
 
-  second.stream = stub({ hasHead: true });
-  queues.wake();
-  pass(0);
-
-  expect(started).toEqual([
-    "1 of 95 early at 600",
-    "held at 1200",
-    "held at 1807",
-    "held at 1900",
-    "held at 1900",
-  ]);
+  expect(started).toEqual(["95 of 95 early at 600", "held at 700", "held at 700"]);
 });
 
 test("a range closes with its last retry, and leaves no timer", async () => {
@@ -161,14 +148,15 @@ test("a range closes with its last retry, and leaves no timer", async () => {
   queues.release(hold());
   await confirm();
 
-  expect([queues.all(), deadlines.size, queues.reviewWatched(() => stub({}))]).toEqual([[], 0, []]);
+  expect([queues.all(), deadlines.size, queues.reviewWaiting(() => stub({}))]).toEqual([[], 0, []]);
 });
 
 type Act = (started: ReturnType<typeof start>) => unknown;
 
 test.each<[string, Act, boolean]>([
   ["stored retries", ({ offer }) => offer("due"), true],
-  ["probes in memory", ({ hold }) => hold(DOWN), true],
+  ["released retries", ({ hold, comeBack }) => [hold({ phase: "recording" }, DOWN), comeBack()], true],
+  ["retries that wait for their deployment", ({ hold }) => hold({}, DOWN), false],
   ["retries with timers of their own", ({ hold }) => hold(), false],
   ["a renewal", ({ offer }) => offer("due", 1, 0), false],
 ])("a range with %s needs its timer only if nothing else wakes it", (_, act, needsTimer) => {
@@ -186,79 +174,41 @@ test.each<[string, Act, boolean]>([
 
 /** Each kind of range has as many retries as its position, so that a renewal shows its kind. */
 const KINDS = ["due", "down", "pinned", "watched", "watched-failing"];
-const OLD = { startedAtMs: MONOTONIC_MS - 1 };
-const REPAIRED = { awaitsSuccess: true };
-type Note = "noteReached" | "noteAnswer" | "noteEnded" | "noteBroken" | "noteUnreachable";
-type Step = [note: Note, fields?: Some<ActiveInvocation>, from?: string];
 
-test.each<[Step[], string[]]>([
-  [[["noteReached"]], ["down", "pinned"]],
-  [[["noteAnswer", OLD]], ["down", "pinned"]],
-  [[["noteAnswer", ELSEWHERE, "down"]], ["down"]],
-  [[["noteUnreachable"], ["noteAnswer", OLD]], []],
-  [
-    [["noteUnreachable"], ["noteAnswer"], ["noteUnreachable", ELSEWHERE]],
-    ["down", "pinned", "watched"],
-  ],
-  [[["noteAnswer"], ["noteUnreachable", {}, "due"]], []],
-  [
-    [["noteAnswer"], ["noteUnreachable", {}, "pinned"]],
-    ["down", "watched"],
-  ],
-  [[["noteEnded"]], []],
-  [[["noteEnded", REPAIRED]], ["watched-failing"]],
-  [
-    [["noteReached"], ["noteEnded", REPAIRED], ["noteBroken"]],
-    ["down", "pinned"],
-  ],
-])("the events %j start the ranges %j", (notes, kinds) => {
-  const { queues, offer, pass, started } = start();
+test.each([
+  [DEPLOYMENT, ELSEWHERE, ["down", "pinned", "watched"]],
+  [DEPLOYMENT, {}, ["pinned"]],
+  [DEPLOYMENT, { pinnedId: DEPLOYMENT }, ["down", "watched"]],
+  [OTHER_DEPLOYMENT, ELSEWHERE, []],
+])("if %s is back and a call with %j has to wait, the ranges %j start", (id, fields, kinds) => {
+  const { queues, offer, pass, comeBack, started } = start();
   for (const [index, kind] of KINDS.entries()) offer(kind, index + 1);
 
-  for (const [note, fields, from = ""] of notes)
-    queues[note](call({ ...fields, retriedFrom: queues.all()[KINDS.indexOf(from)] }));
+  comeBack(id);
+  queues.noteWaiting(call(fields));
   pass(0);
 
   expect(started.sort().map((text) => KINDS[Number.parseInt(text, 10) - 1])).toEqual(kinds);
 });
 
-test("a range probes or watches until its deployment is back", () => {
-  const { queues, offer } = start();
-  for (const kind of ["due", "down", "watched"]) offer(kind);
-  const states = () =>
-    queues.all().map((it) => `${it.isProbing ? "probes" : ""}${it.isWatching ? "watches" : ""}`);
-  expect(states()).toEqual(["", "probes", "watches"]);
-
-  queues.noteAnswer(call());
-
-  expect([states(), queues.reviewWatched(() => stub({ handlerNames: () => [] }))]).toEqual([
-    ["", "", ""],
-    [],
-  ]);
-});
-
 test.each([
-  ["due", 98, "gateway", false],
-  ["watched-pinned", 99, "gateway", true],
-  ["down", 99, "gateway", true],
-  ["pinned", 99, "gateway", false],
-  ["pinned", 99, "unreachable", true],
-] as const)(
-  "one held retry and a %s range of %i are a large outage of the kind %s: %s",
-  (kind, count, down, is) => {
-    const { queues, offer, hold } = start();
-    offer(kind, count);
-    for (const fields of [{}, ELSEWHERE]) hold(fields);
+  ["due", 98, false],
+  ["watched-pinned", 99, true],
+  ["down", 1_000, false],
+])("one held retry and a %s range of %i are a crowd: %s", (kind, count, is) => {
+  const { queues, offer, hold } = start();
+  offer(kind, count);
+  for (const fields of [{}, ELSEWHERE]) hold(fields);
 
-    expect([queues.isOutageLarge(call(), down), queues.countHeld("Svc")]).toEqual([is, 2]);
-  },
-);
+  expect([queues.isCrowded(call()), queues.countHeld("Svc")]).toEqual([is, 2]);
+});
 
 test.each([
   ["watched", ["moved"], 1, []],
   ["watched", ["moved", "same"], 0, [DEPLOYMENT]],
   ["watched", ["split"], 0, [DEPLOYMENT]],
   ["watched-pinned", ["moved"], 0, [DEPLOYMENT]],
+  ["pinned", ["removed"], 1, []],
   ["watched-failing", ["same"], 0, []],
 ])(
   "a %s range with the handlers %j has %i renewals, and has %j probed",
@@ -267,6 +217,7 @@ test.each([
     for (const each of [kind, "watched-failing-pinned"]) offer(each);
     queues.remove(offer(kind === "watched" ? "watched-pinned" : "watched"));
     const schema: object = {
+      deployment: () => (handlers.includes("removed") ? undefined : {}),
       handlerNames: () => handlers,
       splitOf: (_: string, name: string) => (name === "split" ? {} : undefined),
       resolveHandler: (_: string, name: string) => ({
@@ -274,23 +225,9 @@ test.each([
       }),
     };
 
-    const found = queues.reviewWatched(() => stub(schema));
+    const found = queues.reviewWaiting(() => stub(schema));
     pass(0);
 
     expect([started.length, found]).toEqual([count, probed]);
   },
 );
-
-test.each([
-  [{}, 0],
-  [DOWN, NOW_MS],
-  [{ target: OBJECT }, NOW_MS],
-])("a response to a call with %j is remembered only beside retries", (fields, atMs) => {
-  const { queues, hold } = start();
-  queues.release(hold());
-  hold({ target: OBJECT });
-
-  queues.noteReached(call(fields));
-
-  expect(queues.reachedAtMsOf(call(fields))).toBe(atMs);
-});

@@ -163,17 +163,3 @@ test.each([
 
   expect(fill(window, { begun }).room(1_000 + afterMs)).toBe(room);
 });
-
-test.each<[Some<ActiveInvocation>, number, boolean]>([
-  [RETRIES.begun, 0, true],
-  [RETRIES.sent, 1_499, false],
-  [RETRIES.sent, 1_500, true],
-  [{ ...RETRIES.begun, startedAtMs: -1 }, 0, false],
-  [{ stream: { isGatewayError: true } }, 1_500, false],
-])("a retry with %j has reached its deployment after %i ms: %s", (fields, nowMs, has) => {
-  const window = fill(new RetryWindow(8), { unsent: 1 });
-
-  window.add(activeWith(fields));
-
-  expect(window.hasReached(0, nowMs)).toBe(has);
-});

@@ -4,8 +4,6 @@ import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import {
   attemptStatusOf,
-  restoreRetry,
-  storedRetryOf,
 } from "#runtime/invoker/retries/stored-retry";
 import { stub } from "../../../stub.ts";
 import { OTHER_DEPLOYMENT } from "../fake-node.ts";
@@ -38,9 +36,9 @@ const FULL = stub<StoredRetry>({
 test.each([RETRY, FULL])("stored retry %# survives a handover", (retry) => {
   const active = activeWith();
 
-  const waits = restoreRetry(active, stub({ retry }), 100);
+  const waits = active.restoreRetry(stub({ retry }), 100);
 
-  expect([waits, { ...storedRetryOf(active, true), cause: active.lastFailure }]).toEqual([
+  expect([waits, { ...active.retryOfAttempt(), dueAtMs: active.nextRetryAtMs }]).toEqual([
     true,
     retry,
   ]);
@@ -54,7 +52,7 @@ test.each([
 ])("at 100, a retry that is due at %s starts with %j", (dueAtMs, fields, isFailing) => {
   const active = activeWith();
 
-  const waits = restoreRetry(active, stub({ retry: { ...RETRY, dueAtMs }, ...fields }), 100);
+  const waits = active.restoreRetry(stub({ retry: { ...RETRY, dueAtMs }, ...fields }), 100);
 
   expect([waits, active.isFailing, active.nextRetryAtMs]).toEqual([false, isFailing, undefined]);
 });
@@ -74,4 +72,11 @@ test("a stored retry shows only while it has a time, and no invoker has the call
   expect(attemptStatusOf(status(), known)).toBe(known);
   for (const other of [undefined, status({ kind: "paused" }), status({ retry: {} })])
     expect(attemptStatusOf(other, undefined)).toBeUndefined();
+});
+
+test("a failure after a recovery begins a new series", () => {
+  const active = activeWith();
+  active.restoreRetry(stub({ retry: { ...RETRY, dueAtMs: undefined } }), 100);
+
+  expect(active.retryOfAttempt()).toMatchObject({ rejectionCount: 0, failingSinceMs: 20 });
 });

@@ -1,19 +1,17 @@
 /** Invokers and workers that crash, in virtual time. Each retry passes through its stored form. */
-import type { AttemptEvent, AttemptFailure, InvocationId, StoredRetry } from "#core/model/index";
+import type { AttemptEvent, InvocationId, StoredRetry } from "#core/model/index";
 import type { InvokerHost } from "#runtime/invoker/index";
 import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
 import type { Transport } from "#runtime/invoker/transport/transport";
 import type { RetryPolicy } from "#runtime/schema/index";
-import { entryOf, FakeNode, FakeStream, SERVICE } from "../fake-node.ts";
+import { DEPLOYMENT, entryOf, FakeNode, FakeStream, SERVICE } from "../fake-node.ts";
 import { END, output, run } from "../messages.ts";
 
 export interface Job {
   /** The time of its one step. */
   readonly stepMs: number;
   /** Its worker ends this long after the step began. With 0, it ends before it responds. */
-  readonly crashMs?: () => number;
-  /** Its first attempt begins the step only after this time, and its second ends immediately. */
-  readonly leadMs?: number;
+  readonly crashMs?: () => number | undefined;
 }
 
 export interface Call extends Job {
@@ -24,7 +22,7 @@ export interface Call extends Job {
   runs: number;
   hasStep: boolean;
   end?: { readonly kind: AttemptEvent["kind"]; readonly afterMs: number };
-  failure?: AttemptFailure | undefined;
+  isNamed?: boolean;
 }
 
 export interface FleetOptions {
@@ -34,8 +32,8 @@ export interface FleetOptions {
   readonly restartMs?: number;
   /** A proxy answers with 502 for a worker that is down, and resets the streams of a crash. */
   readonly hasProxy?: boolean;
-  /** A proxy cuts each connection that has been idle for this long. */
-  readonly cutMs?: number;
+  /** The proxy answers `GET /health` by itself. */
+  readonly answersProbes?: boolean;
   /** Many long back-offs end on another node, as after failovers. */
   readonly movesCalls?: boolean;
   readonly policy?: Partial<RetryPolicy>;
@@ -47,7 +45,6 @@ export class Fleet {
   readonly calls = new Map<InvocationId, Call>();
   readonly workers: { isUp: boolean; readonly open: Map<FakeStream, boolean> }[];
   crashCount = 0;
-  probeCount = 0;
   readonly #options: FleetOptions;
   readonly #nodes: FakeNode[];
   readonly #timers: { readonly dueMs: number; run: (() => void) | undefined }[] = [];
@@ -94,12 +91,6 @@ export class Fleet {
       for (let turn = 0; turn < 8; turn++) await undefined;
     }
     this.#nowMs = endMs;
-  }
-
-  /** Lets time pass until these calls have ended or paused, for at most an hour. */
-  async finish(calls: readonly Call[]): Promise<void> {
-    for (let left = 360; left > 0 && calls.some(({ end }) => end === undefined); left--)
-      await this.pass(10_000);
   }
 
   send(job: Job, count = 1): Call[] {
@@ -159,11 +150,16 @@ export class Fleet {
         nextBytes: (count) => new Uint8Array(count),
       },
       transports: () => ({ ...node.transport, open }),
-      probe: () => {
-        this.probeCount++;
-        return new Promise((resolve) => this.after(2, () => resolve(this.#pickWorker().isUp)));
-      },
     });
+    this.every(
+      () => 2_000,
+      () => {
+        const { outages } = node.invoker.retries;
+        const isUp = this.#options.answersProbes || this.#pickWorker().isUp;
+        if (isUp) outages.noteUp(DEPLOYMENT, this.#nowMs - START_MS, "probe");
+        else outages.noteDown(DEPLOYMENT);
+      },
+    );
     const retryPolicy = { ...DEFAULT_RETRY_POLICY, ...this.#options.policy };
     node.schema.options = { ...node.schema.options, retryPolicy };
     const model = node.inputs.get(node.invoke());
@@ -181,7 +177,7 @@ export class Fleet {
 
   #serve(call: Call | undefined, stream: FakeStream): void {
     if (call === undefined) return;
-    const { hasProxy, cutMs } = this.#options;
+    const { hasProxy } = this.#options;
     const worker = this.#pickWorker();
     if (!worker.isUp && hasProxy) stream.answer(502);
     else if (!worker.isUp) stream.fail("CONNECT_FAILED");
@@ -196,13 +192,9 @@ export class Fleet {
     stream.head();
     const whileOpen = (delayMs: number, act: () => void) =>
       this.after(delayMs, () => worker.open.has(stream) && act());
-    const { leadMs = 0 } = call;
-    if (leadMs > 0) whileOpen(leadMs, () => stream.send(run(1)));
-    else if (!call.hasStep) stream.send(run(1));
+    if (!call.hasStep) stream.send(run(1));
     if (crashMs !== undefined) whileOpen(crashMs, () => this.crash(worker));
-    if (cutMs !== undefined)
-      whileOpen(leadMs + cutMs, () => worker.open.delete(stream) && stream.fail("CONNECTION_LOST"));
-    whileOpen(leadMs > 0 && call.hasStep ? 0 : call.stepMs, () => {
+    whileOpen(call.stepMs, () => {
       worker.open.delete(stream);
       stream.send(output(), END);
       stream.end();
@@ -212,10 +204,11 @@ export class Fleet {
   #record(call: Call, events: readonly AttemptEvent[]): void {
     for (const event of events) {
       if (event.kind === "command") call.hasStep = true;
-      if (event.kind === "pause" || event.kind === "fail-attempt") call.failure = event.cause;
+      
       if (event.kind === "pause" || event.kind === "fail" || event.kind === "end")
         call.end = { kind: event.kind, afterMs: this.#nowMs - START_MS };
       if (event.kind !== "fail-attempt") continue;
+      call.isNamed ||= event.cause.documentedCode === "CRASHES_WORKER";
       const retry = { ...(event.retry as StoredRetry), cause: event.cause };
       if (retry.isQueued && this.#options.movesCalls && this.random() < 0.3)
         call.node = this.#anyOf(this.#nodes);
