@@ -6,7 +6,6 @@ import {
   type InvocationId,
   traceIdIn,
 } from "#core/model/index";
-import { CRASHES_WORKER } from "../culprits/examine-loss.ts";
 
 export interface LoggedFailure {
   readonly invocationId: InvocationId;
@@ -158,9 +157,7 @@ export class FailureLog {
   }
 }
 
-function headline({ next, cause }: LoggedFailure): string {
-  if (cause.documentedCode === CRASHES_WORKER)
-    return "Invocation crashes its worker, and is paused";
+function headline({ next }: LoggedFailure): string {
   if (next === "pause") return "Attempt failed, and the invocation is paused: no retries are left";
   if (next === "kill") return "Attempt failed, and so does the invocation: no retries are left";
   return "Attempt failed; retrying";

@@ -11,12 +11,7 @@ test.each([
   ["pinned", { skipped: {} }, true, { waits: true, skips: true, isPinned: true }],
   ["watched", WATCHED, false, { waits: true }],
   ["watched-pinned", WATCHED, true, { waits: true, isPinned: true }],
-  [
-    "watched-failing-pinned",
-    FAILING,
-    true,
-    { isPinned: true },
-  ],
+  ["watched-failing-pinned", FAILING, true, { isPinned: true }],
 ])("the range %s keeps its stored name and its meaning", (kind, retry, isPinned, traits) => {
   for (const deploymentId of [undefined, "dp_1"]) {
     const name = retryRangeNameOf("a/b", stub({ ...retry, deploymentId }), isPinned);

@@ -61,12 +61,22 @@ table("the handler, `Retry-After` or a limit sets the delay", [
   [[LAST, { failed: { retryDelayMs: 7 } }], "retry", 7, { budgetUsed: 69, failuresSinceEntry: 3 }],
   [[PROXIED, CROWD, { failed: { retryDelayMs: HOUR } }], "retry", HOUR],
   [[{ failed: { retryDelayMs: 7 }, verdict: { delayMs: 9 } }], "retry", 9],
-  [[{ verdict: { isFree: true, isCounted: true, delayMs: 9 } }], "retry", 9, { ...FREE, rejectionCount: 1 }],
+  [
+    [{ verdict: { isFree: true, isCounted: true, delayMs: 9 } }],
+    "retry",
+    9,
+    { ...FREE, rejectionCount: 1 },
+  ],
   [[PROXIED, { verdict: { delayMs: 9_000 } }], "retry", 9_000, { budgetUsed: 3 }],
 ]);
 
 table("a call that waited starts early, and cannot connect", [
-  [[REFUSED, skipping(9, 5)], "wait", 5, { ...FREE, ...skipping(9, 5).retry, watchedUntilMs: undefined }],
+  [
+    [REFUSED, skipping(9, 5)],
+    "wait",
+    5,
+    { ...FREE, ...skipping(9, 5).retry, watchedUntilMs: undefined },
+  ],
   [[REFUSED, LAST, { retry: { watchedUntilMs: NOW_MS + 5 } }], "wait", 5],
   [[REFUSED, { retry: { watchedUntilMs: NOW_MS } }], "wait", 2_000, { budgetUsed: 3 }],
   [[PROXIED, skipping(9, 5)], "wait", 2_000, { budgetUsed: 3, skipped: undefined }],
@@ -89,7 +99,12 @@ table("it was the policy's last attempt", [
   [[LAST, { policy: { maxAttempts: undefined } }], "retry", 60_000],
   [[LOST, lost(9), { policy: { maxAttempts: 3, onMaxAttempts: "kill" } }], "kill", 0],
   [[REFUSED, skipping(HOUR, 0), { deployment: { downForMs: HOUR } }], "pause", 0],
-  [[REFUSED, skipping(HOUR, 0), { deployment: { downForMs: HOUR / 2 } }], "wait", 60_000, { budgetUsed: 36 }],
+  [
+    [REFUSED, skipping(HOUR, 0), { deployment: { downForMs: HOUR / 2 } }],
+    "wait",
+    60_000,
+    { budgetUsed: 36 },
+  ],
   [[REFUSED, skipping(2 * HOUR, -HOUR), { deployment: { downForMs: 5_000 } }], "wait", 2_000],
   [[PROXIED, skipping(HOUR, 1), { deployment: { downForMs: 9 * HOUR } }], "wait", 60_000],
   [[skipping(HOUR, 0), { deployment: { downForMs: HOUR } }], "retry", 2_000],
@@ -99,18 +114,51 @@ const UP = { deployment: { downForMs: undefined } };
 const MUTE: Given = { failed: { cut: "before-response" } };
 
 table("the call has lost its worker twice or more, without progress", [
-  [[LOST, { random: 0.5 }], "retry", 2_300, { suspicion: { losses: 1, lostAtMs: NOW_MS }, cause: { failure: { message: "No" } } }],
-  [[LOST, lost(1)], "retry", 6_300, { losses: 2, cause: { failure: { message: expect.stringMatching(/^No\. .*different times$/) } } }],
+  [
+    [LOST, { random: 0.5 }],
+    "retry",
+    2_300,
+    { suspicion: { losses: 1, lostAtMs: NOW_MS }, cause: { failure: { message: "No" } } },
+  ],
+  [
+    [LOST, lost(1)],
+    "retry",
+    6_300,
+    {
+      losses: 2,
+      cause: { failure: { message: expect.stringMatching(/^No\. .*different times$/) } },
+    },
+  ],
   [[LOST, lost(2), DOWN], "retry", 17_300, { losses: 3, budgetUsed: 3 }],
   [[LOST, lost(3)], "retry", 32_300, { code: "RT0010" }],
   [[LOST, lost(4)], "retry", 62_300, { code: "CRASHES_WORKER" }],
   [[LOST, lost(9)], "retry", 1_802_300],
   [[LOST, lost(3), { failed: { durationMs: 1_500 } }], "retry", 32_300],
-  [[LOST, lost(3), { failed: { durationMs: 1_501 } }], "retry", 6_300, { suspicion: { losses: 3, lifetimeMs: 1_501 } }],
-  [[LOST, lost(3), { failed: { durationMs: 9 } }], "retry", 32_300, { suspicion: { lifetimeMs: 400 } }],
-  [[LOST, lost(1), { failed: { durationMs: 9 } }], "retry", 6_300, { suspicion: { lifetimeMs: 9 } }],
+  [
+    [LOST, lost(3), { failed: { durationMs: 1_501 } }],
+    "retry",
+    6_300,
+    { suspicion: { losses: 3, lifetimeMs: 1_501 } },
+  ],
+  [
+    [LOST, lost(3), { failed: { durationMs: 9 } }],
+    "retry",
+    32_300,
+    { suspicion: { lifetimeMs: 400 } },
+  ],
+  [
+    [LOST, lost(1), { failed: { durationMs: 9 } }],
+    "retry",
+    6_300,
+    { suspicion: { lifetimeMs: 9 } },
+  ],
   [[LOST, lost(1), { failed: { durationMs: 9_000 } }], "retry", 6_300, { losses: 2 }],
-  [[LOST, lost(9), { failed: { hasProgress: true } }], "retry", 2_300, { suspicion: { losses: 1 } }],
+  [
+    [LOST, lost(9), { failed: { hasProgress: true } }],
+    "retry",
+    2_300,
+    { suspicion: { losses: 1 } },
+  ],
   [[lost(9)], "retry", 2_300, { suspicion: undefined }],
   [[REFUSED, CROWD, lost(9)], "retry", 2_300, { losses: undefined, suspicion: { losses: 9 } }],
   [[LOST, MUTE, lost(1)], "retry", 2_300],
@@ -121,7 +169,12 @@ table("the call has lost its worker twice or more, without progress", [
 ]);
 
 table("the deployment is down, and a hundred calls of the service retry there", [
-  [[REFUSED, CROWD], "wait", 6_600, { skipped: { count: 1, sinceMs: NOW_MS, untilMs: NOW_MS + 6_600 } }],
+  [
+    [REFUSED, CROWD],
+    "wait",
+    6_600,
+    { skipped: { count: 1, sinceMs: NOW_MS, untilMs: NOW_MS + 6_600 } },
+  ],
   [[PROXIED, CROWD, { isLimited: true, retry: { failuresSinceEntry: 0 } }], "wait", 6_600],
   [[REFUSED, CROWD, SHORT], "wait", 7_900],
   [[REFUSED, CROWD, SHORT, { isLimited: true }], "retry", 1_000],
@@ -138,11 +191,26 @@ table("the deployment is down, and the policy has the default delays", [
 ]);
 
 table("anything else", [
-  [[DOWN, CROWD], "retry", 2_000, { budgetUsed: 3, failuresSinceEntry: 3, dueAtMs: NOW_MS + 2_000 }],
+  [
+    [DOWN, CROWD],
+    "retry",
+    2_000,
+    { budgetUsed: 3, failuresSinceEntry: 3, dueAtMs: NOW_MS + 2_000 },
+  ],
   [[{ failed: { origin: "registry" } }], "retry", 2_000, { budgetUsed: 3, failuresSinceEntry: 2 }],
   [[{ retry: { lostCount: 2 }, failed: { hasLostStep: true } }], "retry", 2_000, { lostCount: 3 }],
-  [[{ retry: { lostCount: 2 }, failed: { hasProgress: true } }], "retry", 2_000, { lostCount: undefined, failuresSinceEntry: 1 }],
-  [[{ retry: { awaitsSuccess: true, watchedUntilMs: 1 } }], "retry", 2_000, { awaitsSuccess: undefined, watchedUntilMs: undefined }],
+  [
+    [{ retry: { lostCount: 2 }, failed: { hasProgress: true } }],
+    "retry",
+    2_000,
+    { lostCount: undefined, failuresSinceEntry: 1 },
+  ],
+  [
+    [{ retry: { awaitsSuccess: true, watchedUntilMs: 1 } }],
+    "retry",
+    2_000,
+    { awaitsSuccess: undefined, watchedUntilMs: undefined },
+  ],
 ]);
 
 test("the manual prints these rows, in this order", () => {

@@ -3,7 +3,10 @@ import { expect, test, vi } from "vitest";
 import type { AttemptEvent } from "#core/model/index";
 import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
-import { concludeFailedAttempt, lateRetryReportOf } from "#runtime/invoker/retries/conclude-failure";
+import {
+  concludeFailedAttempt,
+  lateRetryReportOf,
+} from "#runtime/invoker/retries/conclude-failure";
 import type { FailedAttempt } from "#runtime/invoker/retries/examine-failure";
 import { stub } from "../../../stub.ts";
 import { activeWith, fakeTime, GRANT, type Some } from "../parts.ts";
@@ -16,7 +19,11 @@ interface Given extends Some<ActiveInvocation> {
   deployment?: object;
 }
 
-const ERROR: FailedAttempt = { origin: "handler", cause: attemptFailureOf("RT0007", "429"), neverStarted: false };
+const ERROR: FailedAttempt = {
+  origin: "handler",
+  cause: attemptFailureOf("RT0007", "429"),
+  neverStarted: false,
+};
 const BROKEN = { ...ERROR, origin: "path", cause: attemptFailureOf("RT0010", "lost") } as const;
 const FAILURES = {
   error: ERROR,
@@ -26,7 +33,10 @@ const FAILURES = {
   lost: { ...BROKEN, cut: "after-response" },
   refused: { ...BROKEN, origin: "connect", neverStarted: true },
 } satisfies Record<string, FailedAttempt>;
-const LIMITED = { isLimited: true, limits: { isMetered: true, grant: { ...GRANT, backOffOn: ["429"] } } };
+const LIMITED = {
+  isLimited: true,
+  limits: { isMetered: true, grant: { ...GRANT, backOffOn: ["429"] } },
+};
 const [SHORT, LAST] = [{ budgetUsed: 1 }, { budgetUsed: 69 }];
 
 function fail(failed: FailedAttempt, given: Given) {
@@ -36,7 +46,11 @@ function fail(failed: FailedAttempt, given: Given) {
   const told: string[] = [];
   const tell = (what: string) => () => void told.push(what);
   const [note, onAttemptFinished] = [vi.fn(), vi.fn()];
-  const reach = { noteFailure: tell("compare"), watch: tell("probe"), isReachedElsewhere: () => elsewhere };
+  const reach = {
+    noteFailure: tell("compare"),
+    watch: tell("probe"),
+    isReachedElsewhere: () => elsewhere,
+  };
   const retries = {
     countHeld: () => heldCount,
     isCrowded: () => false,
@@ -66,10 +80,26 @@ function table(title: string, rows: [keyof typeof FAILURES, Given, object][]): v
 
 table("a long or crowded back-off waits in the store, and frees the slots of its limits", [
   ["error", {}, { next: "queued", hasUnstoredRetry: false, report: undefined, told: [] }],
-  ["error", SHORT, { hasUnstoredRetry: false, logged: { retryInMs: 1_000 }, observed: { isTransient: true } }],
-  ["error", { ...SHORT, heldCount: 4, isLimited: true }, { next: "held", report: { freesSlots: false } }],
-  ["error", { ...SHORT, heldCount: 5, isLimited: true }, { next: "queued", report: { freesSlots: true } }],
-  ["error", { host: {}, isLimited: true }, { next: "held", hasUnstoredRetry: true, report: { freesSlots: true } }],
+  [
+    "error",
+    SHORT,
+    { hasUnstoredRetry: false, logged: { retryInMs: 1_000 }, observed: { isTransient: true } },
+  ],
+  [
+    "error",
+    { ...SHORT, heldCount: 4, isLimited: true },
+    { next: "held", report: { freesSlots: false } },
+  ],
+  [
+    "error",
+    { ...SHORT, heldCount: 5, isLimited: true },
+    { next: "queued", report: { freesSlots: true } },
+  ],
+  [
+    "error",
+    { host: {}, isLimited: true },
+    { next: "held", hasUnstoredRetry: true, report: { freesSlots: true } },
+  ],
   ["error", LIMITED, { next: "held", budgetUsed: 2, report: { freesSlots: true } }],
 ]);
 

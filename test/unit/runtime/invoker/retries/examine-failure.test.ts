@@ -12,7 +12,11 @@ function table(title: string, rows: [Record<string, unknown>, object][]): void {
     const stream = { hasHead: true, isInStep: true, errorCode: "CONNECTION_LOST" } as const;
     const cause = { ...attemptFailureOf("RT0010", "lost"), ...given };
 
-    const failed = examineFailure(stub({ ...stream, ...given }), stub({ cause }), Number(durationMs));
+    const failed = examineFailure(
+      stub({ ...stream, ...given }),
+      stub({ cause }),
+      Number(durationMs),
+    );
 
     expect(failed).toMatchObject(expected);
   });
@@ -30,19 +34,34 @@ table("no step has run before a mismatch, or before an early error outside steps
   [{ documentedCode: "RT0016" }, { idle: "mismatch", hasLostStep: false }],
   [ERROR, { idle: "before-steps" }],
   [{ ...ERROR, durationMs: 2_000 }, { idle: undefined }],
-  [{ ...ERROR, relatedCommandType: "Run" }, { idle: undefined, hasLostStep: false }],
+  [
+    { ...ERROR, relatedCommandType: "Run" },
+    { idle: undefined, hasLostStep: false },
+  ],
   [{ ...ERROR, hasProgress: true }, { idle: undefined }],
 ]);
 
 table("a failure has an origin, and may look like a crash", [
   [{}, { origin: "path", cut: "after-response" }],
   [{ errorCode: "STREAM_RESET", hasHead: false }, { cut: "before-response" }],
-  [{ errorCode: "CONNECT_FAILED", hasHead: false }, { origin: "path", cut: "before-response" }],
-  [{ errorCode: "CONNECT_FAILED", ...UNSENT }, { origin: "connect", cut: undefined }],
+  [
+    { errorCode: "CONNECT_FAILED", hasHead: false },
+    { origin: "path", cut: "before-response" },
+  ],
+  [
+    { errorCode: "CONNECT_FAILED", ...UNSENT },
+    { origin: "connect", cut: undefined },
+  ],
   [{ errorCode: "CONNECT_TIMEOUT", ...UNSENT }, { origin: "connect" }],
   [{ errorCode: "QUEUE_FULL", documentedCode: "RT0006", ...UNSENT }, { origin: "path" }],
   [{ errorCode: undefined, documentedCode: "RT0006" }, { origin: "node" }],
-  [{ ...ERROR, gatewayStatus: 502 }, { origin: "path", cut: "at-proxy" }],
-  [{ ...ERROR, gatewayStatus: 503 }, { origin: "path", cut: undefined }],
+  [
+    { ...ERROR, gatewayStatus: 502 },
+    { origin: "path", cut: "at-proxy" },
+  ],
+  [
+    { ...ERROR, gatewayStatus: 503 },
+    { origin: "path", cut: undefined },
+  ],
   [ERROR, { origin: "handler", cut: undefined }],
 ]);

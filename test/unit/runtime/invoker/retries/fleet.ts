@@ -204,7 +204,7 @@ export class Fleet {
   #record(call: Call, events: readonly AttemptEvent[]): void {
     for (const event of events) {
       if (event.kind === "command") call.hasStep = true;
-      
+
       if (event.kind === "pause" || event.kind === "fail" || event.kind === "end")
         call.end = { kind: event.kind, afterMs: this.#nowMs - START_MS };
       if (event.kind !== "fail-attempt") continue;

@@ -20,13 +20,62 @@ type Seen = ["down" | "call" | "probe" | "removed", atMs: number, sentAtMs?: num
 
 test.each<[Seen[], downForMs: number | undefined, responseMs: number, contactMs: number]>([
   [[], undefined, Infinity, Infinity],
-  [[["down", 0], ["down", 14_999]], 20_000, Infinity, Infinity],
-  [[["down", 0], ["down", 15_000]], 5_000, Infinity, Infinity],
+  [
+    [
+      ["down", 0],
+      ["down", 14_999],
+    ],
+    20_000,
+    Infinity,
+    Infinity,
+  ],
+  [
+    [
+      ["down", 0],
+      ["down", 15_000],
+    ],
+    5_000,
+    Infinity,
+    Infinity,
+  ],
   [[["down", 5_000]], undefined, Infinity, Infinity],
-  [[["down", 9_000], ["call", 9_500, 8_999]], 11_000, Infinity, Infinity],
-  [[["down", 9_000], ["probe", 9_500, 9_000], ["probe", 12_000]], undefined, 11_000, 8_000],
-  [[["call", 3_000], ["call", 4_000, 1_000]], undefined, 17_000, 17_000],
-  [[["down", 9_000], ["removed", 9_000]], undefined, Infinity, Infinity],
+  [
+    [
+      ["down", 9_000],
+      ["call", 9_500, 8_999],
+    ],
+    11_000,
+    Infinity,
+    Infinity,
+  ],
+  [
+    [
+      ["down", 9_000],
+      ["probe", 9_500, 9_000],
+      ["probe", 12_000],
+    ],
+    undefined,
+    11_000,
+    8_000,
+  ],
+  [
+    [
+      ["call", 3_000],
+      ["call", 4_000, 1_000],
+    ],
+    undefined,
+    17_000,
+    17_000,
+  ],
+  [
+    [
+      ["down", 9_000],
+      ["removed", 9_000],
+    ],
+    undefined,
+    Infinity,
+    Infinity,
+  ],
 ])("at 20 s, after %j, a deployment has been down for %s ms", (seen, ...expected) => {
   let nowMs = 0;
   const outages = new Outages({ nowMs: () => 0, monotonicMs: () => nowMs }, () => undefined);
@@ -48,7 +97,10 @@ test("a hundred calls make their retries, and the others show their last attempt
 
   expect(outage.stayDown(3_000)).toBe(300);
   for (const status of ids.slice(100).map((id) => node.invoker.status(id)))
-    expect(status).toMatchObject({ phase: "backing-off", lastFailure: { documentedCode: "RT0010" } });
+    expect(status).toMatchObject({
+      phase: "backing-off",
+      lastFailure: { documentedCode: "RT0010" },
+    });
   const waits = ids.map((id) => (node.invoker.status(id)?.nextRetryAtMs ?? 0) - node.nowMs);
   expect(new Set(waits)).toEqual(new Set([950, 6_000]));
 });
@@ -141,13 +193,16 @@ test.each([
   [501, {}, true, 300],
   [505, {}, true, 300],
   [503, { "retry-after": "1" }, true, 300],
-])("after status %i with %j, and failed probes: %s, %i of 300 retry", (status, headers, failsProbes, count) => {
-  const outage = Object.assign(new Outage(0), { fail: statusOf(status, headers), failsProbes });
-  for (let sent = 0; sent < 300; sent++) outage.node.invoke();
-  outage.stayDown(1_500);
+])(
+  "after status %i with %j, and failed probes: %s, %i of 300 retry",
+  (status, headers, failsProbes, count) => {
+    const outage = Object.assign(new Outage(0), { fail: statusOf(status, headers), failsProbes });
+    for (let sent = 0; sent < 300; sent++) outage.node.invoke();
+    outage.stayDown(1_500);
 
-  expect(outage.stayDown(2_000)).toBe(2 * count);
-});
+    expect(outage.stayDown(2_000)).toBe(2 * count);
+  },
+);
 
 test("a call makes every retry while those of another service skip theirs", () => {
   const outage = Outage.large(150);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { parseRetryAfter } from "#runtime/invoker/retries/retry-after";
 import {
-  DEFAULT_RETRY_POLICY,
   boundedDelayMs,
+  DEFAULT_RETRY_POLICY,
   policyDelayMs,
   RETRY_DELAY_MS_MAX,
   skipAttempts,

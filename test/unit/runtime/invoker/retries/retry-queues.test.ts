@@ -155,7 +155,11 @@ type Act = (started: ReturnType<typeof start>) => unknown;
 
 test.each<[string, Act, boolean]>([
   ["stored retries", ({ offer }) => offer("due"), true],
-  ["released retries", ({ hold, comeBack }) => [hold({ phase: "recording" }, DOWN), comeBack()], true],
+  [
+    "released retries",
+    ({ hold, comeBack }) => [hold({ phase: "recording" }, DOWN), comeBack()],
+    true,
+  ],
   ["retries that wait for their deployment", ({ hold }) => hold({}, DOWN), false],
   ["retries with timers of their own", ({ hold }) => hold(), false],
   ["a renewal", ({ offer }) => offer("due", 1, 0), false],

@@ -2,9 +2,7 @@ import { expect, test } from "vitest";
 import type { InvocationStatus, StoredRetry } from "#core/model/index";
 import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
-import {
-  attemptStatusOf,
-} from "#runtime/invoker/retries/stored-retry";
+import { attemptStatusOf } from "#runtime/invoker/retries/stored-retry";
 import { stub } from "../../../stub.ts";
 import { OTHER_DEPLOYMENT } from "../fake-node.ts";
 import { activeWith, GRANT } from "../parts.ts";
