@@ -9,6 +9,7 @@ import { RetryWindow, WINDOW_CHECK_INTERVAL_MS, WINDOW_MAX } from "./retry-windo
 
 /** A deployment that is back gets this many retries at first. */
 const RECOVERY_WINDOW_MIN = 128;
+const LEAD_MS = 500;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export interface RetryQueueOptions {
@@ -43,10 +44,12 @@ export class RetryQueue implements Deadline {
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  constructor(range: RetryRange, options: RetryQueueOptions) {
+  /** @param sibling a queue that is released together with this one, and shares its window */
+  constructor(range: RetryRange, options: RetryQueueOptions, sibling?: RetryQueue) {
     this.range = range;
     this.#options = options;
-    this.#window = new RetryWindow(range.waits ? RECOVERY_WINDOW_MIN : WINDOW_MAX);
+    const sizeMin = range.waits ? RECOVERY_WINDOW_MIN : WINDOW_MAX;
+    this.#window = sibling === undefined ? new RetryWindow(sizeMin, LEAD_MS) : sibling.#window;
   }
 
   get storedCount(): number {

@@ -34,7 +34,9 @@ export class RetryQueues implements WatchedQueue {
     this.#options = { ...options, onEmpty };
     this.outages = new Outages(options.clock, (id) => {
       if (this.#waiting.size === 0) return;
-      for (const queue of this.#waiting.get(id) ?? []) queue.release();
+      // The calls that make all their retries are few, and have waited longest.
+      for (const skips of [false, true])
+        for (const it of this.#waiting.get(id) ?? []) if (it.range.skips === skips) it.release();
     });
   }
 
@@ -142,7 +144,11 @@ export class RetryQueues implements WatchedQueue {
 
   #queueOf(range: RetryRange): RetryQueue {
     const queues = this.#services.get(range.service) ?? new Map<string, RetryQueue>();
-    const queue = queues.get(range.name) ?? new RetryQueue(range, this.#options);
+    const known = queues.get(range.name);
+    if (known !== undefined) return known;
+    const others = range.waits ? this.#of(range.service, range.deploymentId) : [];
+    const sibling = others.find((it) => it.range.waits && it.range.isPinned === range.isPinned);
+    const queue = new RetryQueue(range, this.#options, sibling);
     this.#services.set(range.service, queues.set(range.name, queue));
     if (!range.waits) return queue;
     const waiting = this.#waiting.get(range.deploymentId) ?? new Set();

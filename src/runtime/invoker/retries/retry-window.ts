@@ -39,6 +39,7 @@ export class RetryWindow {
    */
   readonly #retries = new Set<ActiveInvocation>();
   readonly #sizeMin: number;
+  readonly #leadMs: number;
   /** The number of retries that may lack a response. */
   #size: number;
   /** The size at which `#retries` must be checked again, before more retries start. */
@@ -49,8 +50,12 @@ export class RetryWindow {
   #strain = 0;
   #fastestMs = Number.POSITIVE_INFINITY;
 
-  /** The window begins at its minimum, since more would only slow a deployment that is behind. */
-  constructor(sizeMin: number) {
+  /**
+   * The window begins at its minimum, since more would only slow a deployment that is behind.
+   * @param leadMs makes the first period longer, so that the first outcomes fall into it
+   */
+  constructor(sizeMin: number, leadMs = 0) {
+    this.#leadMs = leadMs;
     this.#sizeMin = sizeMin;
     this.#size = sizeMin;
     this.#capacity = Math.min(sizeMin, UNTAKEN_MAX);
@@ -83,7 +88,7 @@ export class RetryWindow {
         if (!isSent(active, nowMs - TAKEN_MS)) untaken++;
       }
     }
-    this.#periodAtMs ??= nowMs;
+    this.#periodAtMs ??= nowMs + this.#leadMs;
     if (nowMs - this.#periodAtMs >= PERIOD_MS) {
       const isFull = 2 * (waiting - untaken) >= this.#size;
       const grown = Math.min(this.#size + Math.max(this.#size, UNTAKEN_MAX), WINDOW_MAX);

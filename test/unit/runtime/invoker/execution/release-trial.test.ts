@@ -16,7 +16,7 @@ test.each([
   const entries = Array(length).fill({});
   const input: object = { target: SERVICE, entries, invokedBy: { kind: "service", side } };
 
-  assignReleaseSide(activeWith(fields), stub(input), stub(split), { begin });
+  assignReleaseSide(stub({ ...activeWith(), ...fields }), stub(input), stub(split), { begin });
 
   expect(begin.mock.calls).toMatchObject([[expected]]);
 });

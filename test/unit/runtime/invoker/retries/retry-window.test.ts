@@ -4,12 +4,14 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { parseRetryRange } from "#core/model/index";
 import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
+import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
 import { RetryWindow } from "#runtime/invoker/retries/retry-window";
 import { DEPLOYMENT, FakeNode, type FakeStream, SERVICE } from "../fake-node.ts";
 import { answer, Outage } from "../outage.ts";
 import { activeWith, type Some } from "../parts.ts";
 
 const STEP_MS = 50;
+const PROBE_MS = 1_000;
 const INITIAL = 128;
 
 /** Returns how long the response to the request with this number takes. */
@@ -18,12 +20,17 @@ type Respond = (stream: FakeStream, number: number) => void;
 
 /** Ends an outage. Returns the most requests that were open at once, and how many had started. */
 function recover(calls: number, forMs: number, durationOf: DurationOf, respond: Respond = answer) {
-  const outage = Outage.large(calls, 1_000);
+  const outage = new Outage(0);
   const { node } = outage;
+  node.schema.options = { ...node.schema.options, retryPolicy: DEFAULT_RETRY_POLICY };
+  for (let count = 0; count < calls; count++) node.invoke();
+  outage.stayDown(3_600);
   let open: { stream: FakeStream; number: number; dueMs: number }[] = [];
   let [started, openMax] = [0, 0];
   for (let nowMs = 0; nowMs < forMs; nowMs += STEP_MS) {
     node.pass(STEP_MS);
+    if (nowMs === PROBE_MS)
+      node.invoker.retries.outages.noteUp(DEPLOYMENT, node.clock.monotonicMs(), "probe");
     for (const stream of outage.take()) {
       open.push({ stream, number: started, dueMs: nowMs + durationOf(started++, nowMs) });
     }
