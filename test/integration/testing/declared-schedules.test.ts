@@ -143,15 +143,31 @@ test("a deploy and a rollback change a schedule, and keep its pause", async () =
   expect(await stored("B")).toEqual([`B.job paused ${DAILY.cron}`]);
 });
 
-test.each([
-  ["the same", "Same", "Same"],
-  ["a new", "D", "D2"],
-])("a deploy at %s address removes those of lost handlers and services", async (_, name, next) => {
-  await deploy(name, { [name]: DAILY, [`${name}Gone`]: DAILY });
-  expect(await stored(name)).toHaveLength(2);
-  const said = await deploy(next, { [name]: null }, `${IN_PLACE} --require-replay`);
+test("a deploy at the same address removes those of lost handlers and services", async () => {
+  await deploy("same", { Same: DAILY, SameGone: DAILY });
+  await command("schedules pause SameGone.job --yes");
+  expect(await stored("Same")).toHaveLength(2);
+  const said = await deploy("same", { Same: null }, `${IN_PLACE} --require-replay`);
   expect(said).not.toContain("needed by");
-  expect(await stored(name)).toEqual([]);
+  expect(await stored("Same")).toEqual([]);
+});
+
+test.each([
+  ["a new address", "D", ["d1"], "d2"],
+  ["the address of a later version", "M", ["m1", "m2"], "m2"],
+])("a deploy of some services at %s keeps the others' schedules", async (_, name, paths, last) => {
+  for (const path of paths) await deploy(path, { [name]: DAILY, [`${name}Other`]: DAILY });
+  const said = await deploy(last, { [name]: null }, `${IN_PLACE} --require-replay`);
+  expect(said).toContain(`still serves ${name}Other`);
+  expect(await stored(name)).toEqual([`${name}Other.job active ${DAILY.cron}`]);
+});
+
+test("only the next version of an app moves a named schedule to another service", async () => {
+  const moved = { ...YEARLY, name: "Nightly" };
+  await deploy("n1", { N: null, NOld: { ...DAILY, name: "Nightly" } });
+  expect(await deploy("n2", { N: null, NApp: moved })).toContain("one that calls NOld/job");
+  await deploy("n3", { N: moved });
+  expect(await stored("N")).toEqual([`Nightly active ${YEARLY.cron}`]);
 });
 
 test("without the flag, a schedule still needs its handler", async () => {

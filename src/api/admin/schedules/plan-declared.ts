@@ -25,11 +25,12 @@ export interface DeclaredPlan {
 }
 
 /** Says whether the code may change a schedule. A text says no, with a reason for the user. */
-type Ownership = (stored: ScheduleStatus) => boolean | string;
+type Ownership = (stored: ScheduleStatus, isDeclared: boolean) => boolean | string;
 
 /**
- * Plans the schedules of the services whose new calls go to a deployment, and of those that it has
- * dropped.
+ * Plans the schedules of the services whose new calls go to a deployment, and of those that no
+ * deployment serves. A missing service is no proof that it has ended, since a deploy may hold only
+ * a part of an app. So its schedules stay while another deployment serves it.
  *
  * @param snapshot the registry with the deployment
  * @param before the registry before the registration
@@ -47,15 +48,16 @@ export function planDeploymentSchedules(
   const others = stableDeploymentsOf(snapshot.document).filter((each) => each.id !== id);
   const previous = newestRevisionsOf(others);
   const predecessors = own.map(({ name }) => previous.get(name)?.deployment.id);
-  return plan(services, own, snapshot, ({ definition: { call }, pause }) => {
+  const isSuccessor = !predecessors.includes(undefined) && new Set(predecessors).size === 1;
+  return plan(services, own, snapshot, ({ definition: { call }, pause }, isDeclared) => {
     const serving = snapshot.latestRevision(call.service)?.deployment;
-    const earlier = before.latestRevision(call.service)?.deployment;
-    if (serving?.id === id || earlier?.id === id) return true;
+    const wasOwn = before.latestRevision(call.service)?.deployment.id === id;
+    if (serving?.id === id) return true;
     // Without its service, a schedule can only fail. A paused one may wait for its app's return.
-    if (serving === undefined) return pause === undefined;
-    if (!predecessors.includes(serving.id)) return false;
-    // If each of two deployments has a service that the other lacks, they may be two apps.
-    if (!predecessors.includes(undefined) && new Set(predecessors).size === 1) return true;
+    if (serving === undefined) return wasOwn || pause === undefined;
+    if (!wasOwn && !predecessors.includes(serving.id)) return false;
+    // The next version of an app may move a schedule to another service by declaring its name.
+    if (isDeclared && (wasOwn || isSuccessor)) return true;
     return `${serving.id} still serves ${call.service}. To end it, delete the schedule`;
   });
 }
@@ -96,7 +98,7 @@ async function plan(
   for (const [name, declared] of read.definitions) {
     const stored = found.get(name);
     const isOfCode = stored?.definition.set === CODE_SCHEDULE_SET;
-    if (stored === undefined || (isOfCode && owns(stored) === true)) {
+    if (stored === undefined || (isOfCode && owns(stored, true) === true)) {
       steps.push({ change: compareSchedule(declared, stored?.definition), declared, stored });
     } else if (handlerOf(stored.definition) === handlerOf(declared)) {
       const reason = "an operator has created it. Delete it, so that the code can set it";
@@ -109,7 +111,7 @@ async function plan(
     }
   }
   for (const [name, stored] of found) {
-    const reason = !read.definitions.has(name) && owns(stored);
+    const reason = !read.definitions.has(name) && owns(stored, false);
     if (reason === true) steps.push({ change: { name, change: "deleted" }, stored });
     else if (reason !== false) steps.push({ change: { name, change: "kept", reason }, stored });
   }
