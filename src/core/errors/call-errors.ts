@@ -126,6 +126,14 @@ export const CALL_ERRORS = defineErrors({
       "Rerun from a step before the first use of these values, or from the start. To keep " +
       'the old values, add `--force`, or `"force": true` in the request',
   },
+  RETRY_TOO_LATE: {
+    status: 412,
+    grpc: "FAILED_PRECONDITION",
+    meaning: "A client has retried a call that may have run, and whose retention may have passed",
+    advice:
+      "Check whether the call has had its effect. Give the handler an idempotency retention, or " +
+      "the workflow a retention, of five minutes or more",
+  },
   INPUT_NOT_RETAINED: {
     status: 410,
     meaning: "The input of the invocation has been deleted",

@@ -1,4 +1,5 @@
 /** A `fetch` that sends each call to the node that leads its partition. */
+import { isConnectError } from "./connect-error.ts";
 import { type NodeAddress, NodePicker } from "./node-picker.ts";
 import { partitionKeyOfRequest } from "./request-partition-key.ts";
 
@@ -86,16 +87,6 @@ function avoid(address: NodeAddress): void {
 /** True if the node or its proxy cannot serve. A handler's own failure has an invocation id. */
 function isUnavailable({ status, headers }: Response): boolean {
   return status >= 502 && status <= 504 && !headers.has("x-restate-id");
-}
-
-/** True if no connection was made, so the node has not seen the request. */
-function isConnectError(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
-  // A host name with several addresses fails with one error for each.
-  if (error instanceof AggregateError) return error.errors.every(isConnectError);
-  const { syscall, code } = error as { syscall?: unknown; code?: unknown };
-  if (syscall === "connect" || syscall === "getaddrinfo") return true;
-  return code === "UND_ERR_CONNECT_TIMEOUT" || isConnectError(error.cause);
 }
 
 /** A body that is a stream can be sent only once. */

@@ -15,6 +15,7 @@ import type { StetError } from "./errors.ts";
 import { type IngressOptions, type IngressRequester, requesterOf } from "./ingress.ts";
 import { type Invocation, invocationOf, isError, type WaitOptions } from "./invocation.ts";
 import { warn } from "./requests.ts";
+import { RetryAge } from "./retry-age.ts";
 
 export interface ConnectOptions extends IngressOptions {
   /** The scope of all calls, lists and budgets. Leave it out for services without tenants. */
@@ -165,8 +166,16 @@ type Invoke = (handler: string, input: unknown, options: SendOptions) => Promise
 function invokerOf(target: Target, verb: "call" | "send"): Invoke {
   return async (handler, json, { signal, idempotencyKey, delay }) => {
     const path = pathOf(target.tenant, verb, ...target.names, handler) + delayQuery(delay);
+    const mayTakeLong = verb === "call";
     const post = (headers: Record<string, string>) =>
-      target.request(path, { method: "POST", headers, json, signal, mayTakeLong: verb === "call" });
+      target.request(path, {
+        method: "POST",
+        headers,
+        json,
+        signal,
+        mayTakeLong,
+        age: new RetryAge(),
+      });
     const key = readIdempotencyKey(idempotencyKey);
     if (key !== undefined) return post({ "idempotency-key": key });
     // The run of a workflow takes no idempotency key, since its own key identifies it.

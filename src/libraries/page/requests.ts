@@ -1,5 +1,6 @@
 /** Sends a request that is safe to repeat, until a node answers it. */
 import { asStetError, errorOf, SIZE_ADVICE, StetError } from "./errors.ts";
+import type { RetryAge } from "./retry-age.ts";
 import { RENEWALS_MAX, TokenCache } from "./tokens.ts";
 import { backOff, Watchdog } from "./waits.ts";
 
@@ -20,6 +21,8 @@ export interface JsonRequest {
   readonly signal?: AbortSignal | undefined;
   /** The answer waits for a handler, so silence is no failure. The request is only renewed. */
   readonly mayTakeLong?: boolean;
+  /** Only a request that starts a call has this. */
+  readonly age?: RetryAge;
 }
 
 /**
@@ -38,6 +41,7 @@ export async function requestJson<T>(url: string, request: JsonRequest): Promise
   for (;;) {
     const token = await tokens.get(signal).catch(onlyUnreachable);
     if (typeof token === "string") setToken(headers, token);
+    request.age?.beforeTry(headers);
     const watchdog = new Watchdog(signal);
     const init = { method, headers, body, signal: watchdog.signal };
     const answer =
@@ -47,6 +51,7 @@ export async function requestJson<T>(url: string, request: JsonRequest): Promise
     watchdog.end();
     if (typeof answer === "string") return (answer === "" ? undefined : JSON.parse(answer)) as T;
     signal?.throwIfAborted();
+    if (answer !== token) request.age?.afterFailure(answer);
     if (mayTakeLong && watchdog.hasTimedOut) {
       [outage, renewals] = [undefined, 0];
       continue;

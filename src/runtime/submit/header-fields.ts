@@ -61,6 +61,7 @@ export function buildHandlerHeaders(
       case "idempotency-key":
       case "idempotency-expires":
       case "stet-leaders":
+      case "stet-retry-age":
       // Callers may not set these two headers, which Stet adds to the calls that schedules make.
       case "stet-schedule":
       case "stet-due":

@@ -5,9 +5,10 @@ import type { HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
 import {
   type AdmittedCall,
   admitCall,
+  buildCallCommand,
   type CallContent,
   type CallReply,
-  prepareCall,
+  submitCall,
 } from "#runtime/submit/enter-call";
 import {
   buildHandlerHeaders,
@@ -20,6 +21,7 @@ import { overloadedError } from "#runtime/submit/routing-failure";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
 import { credentialsToRedact, type IngressRequest, readBodyThen } from "./ingress-request.ts";
+import { isLateRetry, joinEarlierTry } from "./late-retry.ts";
 import { LEADERS_HEADER, withLeadersHeader } from "./leaders-header.ts";
 import { findQueryParameter } from "./query-parameters.ts";
 import { ingressErrorResponse, resultResponse, sendAcknowledgementResponse } from "./responses.ts";
@@ -71,7 +73,7 @@ function submit(
   environment: RouteEnvironment,
 ): RouteResponseOrPromise {
   const { headers } = request.exchange;
-  const send = prepareCall(
+  const command = buildCallCommand(
     admitted,
     {
       wayIn: "http",
@@ -92,6 +94,8 @@ function submit(
     },
     environment,
   );
+  const enter = isLateRetry(headers, command) ? joinEarlierTry : submitCall;
+  const send = () => enter(command, environment, request.exchange);
   const turn = environment.admission?.enterCall(payload.length);
   const answer = (turn?.then(send) ?? send()).then((reply) => answerOf(reply, admitted.entry));
   const { knownLeaders, limits, endUser } = environment;

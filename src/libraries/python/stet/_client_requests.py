@@ -15,6 +15,9 @@ from ._http import UNUSED_TLS, default_tls
 ErrorKind = Literal["unauthorized", "forbidden", "not-found", "refused", "failed", "unreachable"]
 
 _KINDS: Mapping[int, ErrorKind] = {401: "unauthorized", 403: "forbidden", 404: "not-found"}
+#: Stet refuses a retry with this status if it cannot tell whether the call has run.
+RETRY_TOO_LATE = 412
+_UNDECIDED = (0, 408, RETRY_TOO_LATE)
 SIZE_ADVICE = "Send less, or store large data elsewhere and send its address"
 
 
@@ -36,7 +39,7 @@ class StetError(Exception):
         self.kind: ErrorKind = _KINDS.get(status, "refused")
         if members.get("source") == "invocation":
             self.kind = "failed"
-        elif status in (0, 408) or status >= 500 or (status == 429 and "budget" not in members):
+        elif status in _UNDECIDED or status >= 500 or (status == 429 and "budget" not in members):
             self.kind = "unreachable"
 
     def __str__(self) -> str:
@@ -134,5 +137,8 @@ def _as_os_errors() -> Iterator[None]:
     except httpx2.ProtocolError:
         # Its message quotes the answer, which may echo the token.
         raise ConnectionError("the connection has closed, or the answer is not HTTP") from None
+    except (httpx2.ConnectError, httpx2.ConnectTimeout) as error:
+        # This type tells the session that no node has seen the request.
+        raise ConnectionRefusedError(str(error) or type(error).__name__) from None
     except httpx2.TransportError as error:
         raise ConnectionError(str(error) or type(error).__name__) from None

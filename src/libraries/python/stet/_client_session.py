@@ -13,7 +13,14 @@ from dataclasses import dataclass, field
 
 import httpx2
 
-from ._client_requests import SIZE_ADVICE, Request, StetError, exchange, exchange_blocking
+from ._client_requests import (
+    RETRY_TOO_LATE,
+    SIZE_ADVICE,
+    Request,
+    StetError,
+    exchange,
+    exchange_blocking,
+)
 from ._ingress_url import URL, VARIABLE
 
 TOKEN_VARIABLE = "STET_INGRESS_TOKEN"
@@ -36,6 +43,22 @@ class Settings:
     tenant: str | None
     timeout_seconds: float
     blocks: bool
+
+
+class _RetryAge:
+    """Tells Stet how long ago it may have accepted a request, so that no late retry runs twice."""
+
+    def __init__(self) -> None:
+        self.may_be_accepted = False
+        self._wall = self._steady = 0.0
+
+    def headers_of_try(self) -> dict[str, str]:
+        if not self.may_be_accepted:
+            self._wall, self._steady = time.time(), time.monotonic()
+            return {}
+        # The wall clock can be set back, and the steady one stands still while a machine sleeps.
+        seconds = max(time.time() - self._wall, time.monotonic() - self._steady)
+        return {"stet-retry-age": str(math.ceil(seconds * 1000))}
 
 
 class Session:
@@ -65,12 +88,15 @@ class Session:
         """With `may_take_long`, the answer waits for a handler, so silence is no failure."""
         keyed = {} if idempotency_key is None else {"idempotency-key": idempotency_key}
         failures, outage_end = 0, math.inf
+        age = _RetryAge()
         while True:
             pause = min(0.25 * 2**failures, 5) * random.uniform(0.5, 1)
-            prepared = request.to(self._url, self._headers | keyed, self._within_deadline())
+            headers = self._headers | keyed | age.headers_of_try()
+            prepared = request.to(self._url, headers, self._within_deadline())
             try:
                 response = await self._exchange(prepared)
             except OSError as cause:
+                age.may_be_accepted |= not isinstance(cause, ConnectionRefusedError)
                 if may_take_long and isinstance(cause, TimeoutError):
                     failures, outage_end = 0, math.inf
                     continue
@@ -79,9 +105,11 @@ class Session:
                 if response.is_success:
                     return response.content
                 error = StetError(response.status_code, response.content)
+                age.may_be_accepted |= error.status != 429
                 pause += min(_number_in(response, "retry-after"), 60)
             outage_end = min(outage_end, time.monotonic() + _OUTAGE_SECONDS_MAX)
-            if error.kind != "unreachable" or time.monotonic() >= outage_end:
+            is_final = error.kind != "unreachable" or error.status == RETRY_TOO_LATE
+            if is_final or time.monotonic() >= outage_end:
                 raise error
             if len(request.body) > _LARGE_BYTES:
                 await self._require_fitting(len(request.body))

@@ -98,6 +98,20 @@ def test_a_lost_answer_doubles_nothing(stet_server: Server, handler: Handler) ->
     assert runs == ["a"]
 
 
+def test_a_retry_after_the_retention_is_refused(stet_server: Server) -> None:
+    runs.clear()
+    service = f"{stet_server.admin}/services/JobMail"
+    httpx2.patch(service, json={"idempotency_retention": "0s"}, trust_env=False).raise_for_status()
+    heads: list[bytes] = []
+    try:
+        with losing_proxy(stet_server, heads) as url:
+            error = error_of(lambda: stet.SyncClient(url).call(deliver, "a"))
+    finally:
+        httpx2.patch(service, json={"idempotency_retention": "1d"}, trust_env=False)
+    assert (error.kind, error.status, runs) == ("unreachable", 412, ["a"])
+    assert [b"stet-retry-age" in head for head in heads] == [False, True]
+
+
 def test_a_large_input_gets_the_limit(stet_server: Server) -> None:
     text = "x" * 40_000_000
     heads: list[bytes] = []

@@ -30,6 +30,43 @@ test("a call keeps its idempotency key through a dead node, a 502 and silence", 
   expect(requests[0]?.headers.get("authorization")).toBe("Bearer secret");
 });
 
+const noConnection = () =>
+  Promise.reject(
+    new TypeError("fetch failed", { cause: Object.assign(new Error(), { syscall: "connect" }) }),
+  );
+
+test("a retry gives its age since the first try that Stet may have accepted", async () => {
+  const requests = answerWith(noConnection, refusal(429), silent, silent, five);
+
+  await settled(call.ask("Hello"));
+
+  const ages = requests.map(({ headers }) => headers.get("stet-retry-age"));
+  expect(ages).toEqual([null, null, null, "35000", "70000"]);
+});
+
+test.each([
+  [3_600_000, "3635000"],
+  [-3_600_000, "35000"],
+])("after the wall clock jumps by %i ms, a retry has the age %s", async (jumpMs, age) => {
+  const requests = answerWith(() => {
+    vi.setSystemTime(Date.now() + jumpMs);
+    return silent();
+  }, five);
+
+  await settled(call.ask("Hello"));
+
+  expect(requests[1]?.headers.get("stet-retry-age")).toBe(age);
+});
+
+test.each([
+  ["ingress", "unreachable"],
+  ["invocation", "failed"],
+])("a retry that gets 412 from the %s ends as %s", async (source, kind) => {
+  answerWith(lost, refusal(412, { source }), five);
+
+  await expect(settled(call.ask("Hello"))).rejects.toMatchObject({ kind, status: 412 });
+});
+
 test("a call waits for a slow handler, and a send gives up on a silent node", async () => {
   answerWith(...Array(10).fill(silent), five);
   expect(await settled(call.ask("Hello"))).toBe(5);

@@ -1,0 +1,52 @@
+/**
+ * Keeps a client's retry from running a call twice. A key prevents that only while the result is
+ * retained, so a retry that may come after the retention joins its call, but never starts it.
+ */
+import type { InvocationId } from "#core/model/index";
+import type { CallCommand, CallContent, CallReply } from "#runtime/submit/enter-call";
+import { findHeader } from "#runtime/submit/header-fields";
+import { IngressError } from "#runtime/submit/ingress-error";
+import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
+import type { RouteEnvironment } from "./environment.ts";
+import { readInvocationProgress } from "./stage.ts";
+
+/** The header has the milliseconds since the first try that a node may have accepted. */
+const RETRY_AGE_HEADER = "stet-retry-age";
+/** A request may wait 30 s for a leader, and the retention can pass meanwhile. */
+const ARRIVAL_MS_MAX = 35_000;
+
+/** @throws IngressError if the header is not a number */
+export function isLateRetry(headers: readonly string[], { request }: CallCommand): boolean {
+  const age = findHeader(headers, RETRY_AGE_HEADER);
+  if (age === undefined) return false;
+  if (/^\d+$/.test(age)) return Number(age) + ARRIVAL_MS_MAX > request.retention.completionMs;
+  const text = `${RETRY_AGE_HEADER} must be a whole number of milliseconds`;
+  throw new IngressError("INVALID_ARGUMENT", text);
+}
+
+/** @throws IngressError `RETRY_TOO_LATE` if the call is unknown */
+export async function joinEarlierTry(
+  { request: { id: invocationId }, mode }: CallCommand,
+  environment: RouteEnvironment,
+  caller: CallContent["caller"],
+): Promise<CallReply> {
+  if (mode === "send") {
+    if ((await readInvocationProgress(environment, invocationId)) === undefined)
+      throw tooLate(invocationId);
+    const status = "previously-accepted";
+    return { kind: "submitted", invocationId, executionTimeMs: undefined, status };
+  }
+  const reply = await environment.partitions
+    .request(invocationId, { kind: "attach-invocation", invocationId }, caller)
+    .catch((error: unknown) => rethrowAsIngressError(error, "read"));
+  if (reply.kind !== "result") throw tooLate(invocationId);
+  return reply;
+}
+
+function tooLate(id: InvocationId): IngressError {
+  return new IngressError(
+    "RETRY_TOO_LATE",
+    `The call ${id} may have run, and its retention may have passed, so Stet refuses this retry. ` +
+      "Check its effect, and give the handler a retention of five minutes or more",
+  );
+}
