@@ -1,11 +1,13 @@
 // Method: a real HTTP/2 server in a thread, whose event loop is blocked until the test frees it.
 import { once } from "node:events";
+import { createServer } from "node:http2";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
 import { describe, type TestContext, test } from "vitest";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
+import { publishName } from "./fleet.ts";
 import { type Peer, Recorder, startHttp2, startRaw } from "./peers.ts";
 
 const TIMEOUT_MS = 600;
@@ -126,3 +128,40 @@ describe.concurrent.each([
     context.expect(call.error?.code).toBe("KEEP_ALIVE_TIMEOUT");
   });
 });
+
+test.for(["own", "node"] as const)(
+  "the %s client leaves a hung worker once another address of its name answers",
+  async (http2Client, context) => {
+    const hung = await startBlockingServer(context, 1);
+    const addresses = ["127.0.0.1"];
+    publishName("hung.test", addresses);
+    const transport = createTransport(
+      { uri: `http://hung.test:${hung.port}`, protocol: "h2" },
+      { http2Client, keepAliveIntervalMs: 100, keepAliveTimeoutMs: TIMEOUT_MS },
+    );
+    context.onTestFinished(() => transport.close());
+    const call = (isPatient: boolean) => {
+      const recorder = new Recorder();
+      transport.open({ method: "POST", path: "/", headers: [], isPatient }, recorder).end();
+      return recorder;
+    };
+    const first = call(false);
+    await hung.blocked;
+    await sleep(BLOCK_MS);
+    context.expect(first.error).toBeUndefined();
+
+    const other = createServer((_, response) => response.writeHead(204).end());
+    context.onTestFinished(() => void other.close());
+    await once(other.listen(hung.port, "127.0.0.2"), "listening");
+    addresses.push("127.0.0.2");
+    await first.over();
+    // A retry that comes late may try to connect to the hung worker first.
+    let retry: Recorder;
+    do {
+      retry = call(true);
+      await retry.over();
+    } while (retry.error?.code === "CONNECT_TIMEOUT");
+
+    context.expect([first.error?.code, retry.status]).toEqual(["KEEP_ALIVE_TIMEOUT", 204]);
+  },
+);

@@ -303,8 +303,9 @@ export class NodeHttp2Transport implements Transport {
       timeoutMs: this.#options.keepAliveTimeoutMs,
       nowMs: () => performance.now(),
       socket: () => client.socket,
+      addresses: this.#spread.addresses,
       onMissed: (error, isBlocked) => {
-        session.link.retire();
+        this.#spread.leave(session.link);
         const open = [...session.requests].filter(([stream]) => !stream.isOver);
         const lost = open.filter(([, { isPatient }]) => !isBlocked && !isPatient);
         for (const [stream] of lost) stream.fail(error);

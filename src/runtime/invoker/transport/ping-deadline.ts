@@ -4,9 +4,9 @@
  *
  * A step that blocks the event loop keeps its process from answering, but the operating system
  * still accepts connections for it. So a late ping opens a *witness*, a second connection to the
- * same address. If that is accepted and stays silent too, a retry would get no further there, and
- * the streams wait. A lost machine accepts nothing. Behind a balancer, another process may answer
- * the witness, which says nothing about ours: see `TransportRequest.isPatient`.
+ * same address, and one to each other address of the deployment. If the first is accepted and none
+ * is answered, a retry would get no further, and the streams wait. A lost machine accepts nothing.
+ * Another process that answers says nothing about ours: see `TransportRequest.isPatient`.
  */
 
 import { connect, type Socket } from "node:net";
@@ -21,12 +21,14 @@ import { TransportError } from "./transport.ts";
 const LATE_SHARE = 0.25;
 /** Pings share a witness for this share of the timeout, since each fills the peer's backlog. */
 const SHARED_SHARE = 0.5;
+const OTHER_ADDRESSES_MAX = 8;
 const EMPTY_SETTINGS_FRAME = "\0\0\0\x04\0\0\0\0\0";
 
 interface Witness {
   /** The socket is destroyed once the peer answers or closes it. */
   readonly socket: Socket;
   answeredAtMs?: number;
+  isUp?: boolean;
 }
 
 /** The latest witness of each address, while further pings may share it. */
@@ -39,6 +41,7 @@ export interface PingDeadlineOptions {
   /** Returns when bytes last arrived. They extend the wait, since the answer may be behind them. */
   readonly heardAtMs?: () => number;
   readonly socket: () => Duplex | undefined;
+  readonly addresses: () => readonly string[];
   /** Called after each timeout without an answer, until `stop`. */
   readonly onMissed: (error: TransportError, isBlocked: boolean) => void;
 }
@@ -64,35 +67,42 @@ export class PingDeadline {
     this.#timer = undefined;
   }
 
-  #checkIn(delayMs: number, witness?: Witness): void {
-    this.#timer = backgroundScheduler.after(Math.ceil(delayMs), () => this.#check(witness));
+  #checkIn(delayMs: number, asked?: readonly Witness[]): void {
+    this.#timer = backgroundScheduler.after(Math.ceil(delayMs), () => this.#check(asked));
   }
 
-  #check(witness: Witness | undefined): void {
-    const { nowMs, heardAtMs, socket, onMissed } = this.#options;
+  #check(asked: readonly Witness[] | undefined): void {
+    const { nowMs, heardAtMs, onMissed } = this.#options;
     const [timeoutMs, lateMs] = [this.#timeoutMs, LATE_SHARE * this.#timeoutMs];
     const silentMs = nowMs() - Math.max(heardAtMs?.() ?? 0, this.#sinceMs);
     const leftMs = timeoutMs - silentMs;
-    const fresh = silentMs >= lateMs && witness === undefined && witnessOf(socket(), timeoutMs);
+    const fresh = silentMs >= lateMs && asked === undefined && witnessesOf(this.#options);
     // A witness needs some time, even if this process was too busy to open it when it was due.
     if (fresh) this.#checkIn(Math.max(leftMs, lateMs), fresh);
     else if (silentMs < lateMs) this.#checkIn(lateMs - silentMs);
-    else if (leftMs > 0) this.#checkIn(leftMs, witness);
+    else if (leftMs > 0) this.#checkIn(leftMs, asked);
     else {
       this.start();
-      onMissed(missedPingError(timeoutMs), witness !== undefined && showsBlock(witness, lateMs));
+      onMissed(missedPingError(timeoutMs), showsLoneBlock(asked ?? [], lateMs));
     }
   }
 }
 
 /** A process that has only just answered the witness may be about to answer the ping too. */
-function showsBlock({ socket, answeredAtMs = -Infinity }: Witness, justMs: number): boolean {
-  return socket.destroyed ? performance.now() - answeredAtMs < justMs : !socket.connecting;
+function showsLoneBlock([own, ...others]: readonly Witness[], justMs: number): boolean {
+  if (own === undefined) return false;
+  if (own.socket.destroyed) return performance.now() - (own.answeredAtMs ?? -Infinity) < justMs;
+  return !own.socket.connecting && !others.some(({ isUp }) => isUp);
 }
 
-function witnessOf(silent: Duplex | undefined, timeoutMs: number): Witness | undefined {
-  const { remoteAddress: host, remotePort: port } = (silent ?? {}) as Partial<Socket>;
-  if (host === undefined || port === undefined) return undefined;
+function witnessesOf({ socket, addresses, timeoutMs }: PingDeadlineOptions): Witness[] | undefined {
+  const { remoteAddress: own, remotePort: port } = (socket() ?? {}) as Partial<Socket>;
+  if (own === undefined || port === undefined) return undefined;
+  const hosts = [...new Set([own, ...addresses()])].slice(0, 1 + OTHER_ADDRESSES_MAX);
+  return hosts.map((host) => witnessOf(host, port, timeoutMs));
+}
+
+function witnessOf(host: string, port: number, timeoutMs: number): Witness {
   const address = `${host} ${port}`;
   const shared = witnesses.get(address);
   if (shared?.socket.destroyed === false) return shared;
@@ -104,7 +114,8 @@ function witnessOf(silent: Duplex | undefined, timeoutMs: number): Witness | und
     witness.answeredAtMs = performance.now();
     close();
   });
-  // Many servers wait for the client. One with TLS answers these bytes too, with a refusal.
+  for (const event of ["data", "end"]) socket.on(event, () => (witness.isUp = true));
+  // Many servers wait for the client. One with TLS refuses these bytes, or ends the connection.
   socket.write(CONNECTION_PREFACE + EMPTY_SETTINGS_FRAME, "latin1");
   witnesses.set(address, witness);
   backgroundScheduler.after(Math.ceil(SHARED_SHARE * timeoutMs), () => witnesses.delete(address));

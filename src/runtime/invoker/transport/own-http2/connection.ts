@@ -128,6 +128,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     readonly owner: ConnectionOwner;
     readonly transport: TransportOptions;
     readonly openSocket: (hooks: SocketHooks, link: Link) => ByteSocket;
+    readonly addresses: () => readonly string[];
     /** The connection's number, which staggers the keep-alive pings of different connections. */
     readonly serial: number;
     readonly nowMs: () => number;
@@ -153,6 +154,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
       sendPing: (payload) => this.#sendControl(FRAME.PING, 0, payload),
       onIdle: () => this.close(undefined),
       socket: () => this.#socket,
+      addresses: options.addresses,
       onTimeout: (error, isBlocked) => this.#onMissedPing(error, isBlocked),
     });
     this.#abandonment = new AbandonmentWatch(options.owner.requestLimit, this.#keepAlive);

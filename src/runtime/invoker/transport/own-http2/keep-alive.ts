@@ -83,6 +83,7 @@ export class KeepAlive {
     readonly sendPing: (payload: Uint8Array) => void;
     readonly onIdle: () => void;
     readonly socket: PingDeadlineOptions["socket"];
+    readonly addresses: PingDeadlineOptions["addresses"];
     readonly onTimeout: PingDeadlineOptions["onMissed"];
   }) {
     const { keepAliveIntervalMs, keepAliveTimeoutMs, idleCloseMs } = options.transport;
@@ -99,6 +100,7 @@ export class KeepAlive {
       nowMs: options.nowMs,
       heardAtMs: () => this.heardAtMs,
       socket: options.socket,
+      addresses: options.addresses,
       onMissed: options.onTimeout,
     });
   }

@@ -223,6 +223,19 @@ export class ConnectionSpread {
     return Math.max(countNamed([...this.#links]), this.#addresses.usable(nowMs).length);
   }
 
+  /** Keeps retries away from the address of a connection that has missed a ping. */
+  leave({ address }: Link): void {
+    if (address !== undefined) this.#addresses.noteDown(address, performance.now());
+    for (const link of this.#links)
+      if (link.state === "ready" && link.address === address) link.retire();
+  }
+
+  /** Returns the usable addresses. A later call also has the workers that were added since. */
+  readonly addresses = (): readonly string[] => {
+    this.#addresses.refresh(performance.now());
+    return this.#addresses.usable(performance.now());
+  };
+
   /** True if a worker with a name has failed lately. Any new connection may lead to it. */
   hasFailingName(): boolean {
     return this.#table.hasFailingName(performance.now());

@@ -5,7 +5,7 @@ import {
   PingDeadline,
   type PingDeadlineOptions,
 } from "#runtime/invoker/transport/ping-deadline";
-import { A, B, START_MS, useFakeNetwork } from "./fake-network.ts";
+import { A, B, C, START_MS, useFakeNetwork } from "./fake-network.ts";
 import { FakeSocket } from "./fake-peers.ts";
 
 const network = useFakeNetwork();
@@ -17,6 +17,7 @@ function ping(options: Partial<PingDeadlineOptions> = {}) {
     timeoutMs: 1_000,
     nowMs: () => performance.now(),
     socket: () => new FakeSocket({}, A),
+    addresses: () => [],
     onMissed: (_, isBlocked) =>
       missed.push(`${isBlocked ? "blocked" : "lost"} ${performance.now() - START_MS}`),
     ...options,
@@ -85,6 +86,38 @@ test.each([
   passTo(atMs + 1_000);
 
   expect(missed).toEqual([`lost ${atMs + 1_000}`]);
+});
+
+test.each([
+  ["data", "connect", "lost"],
+  ["end", "connect", "lost"],
+  ["connect", "connect", "blocked"],
+  ["error", "connect", "blocked"],
+  ["data", "data", "blocked"],
+])(
+  "with %s at another address and a late %s at its own, a process is %s",
+  (other, own, verdict) => {
+    const { missed } = ping({ addresses: () => [B, A, C] });
+    passTo(900);
+
+    for (const socket of network.sockets) socket.accept();
+    network.sockets[2]?.emit(other);
+    network.sockets[0]?.emit(own);
+    passTo(1_000);
+
+    expect(network.sockets).toMatchObject(
+      [A, B, C].map((host) => ({ options: { host, port: 9 } })),
+    );
+    expect(missed).toEqual([`${verdict} 1000`]);
+  },
+);
+
+test("a late ping asks at most eight other addresses", () => {
+  ping({ addresses: () => Array.from({ length: 20 }, (_, at) => `127.0.1.${at}`) });
+
+  passTo(250);
+
+  expect(network.sockets).toHaveLength(9);
 });
 
 test("a ping opens no witness while bytes keep arriving", () => {

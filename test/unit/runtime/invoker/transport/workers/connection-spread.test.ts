@@ -349,3 +349,13 @@ test.each([
 
   expect(states()).toEqual([state]);
 });
+
+test("leaving an address retires its ready connections, and new ones avoid it", async () => {
+  const { spread, resolved, ready, states } = start();
+  const missed = ready(A, await resolved(A, B));
+  for (const address of [A, B]) ready(address);
+
+  spread.leave(missed);
+
+  expect([states(), spread.addresses()]).toEqual([["retired", "retired", "ready"], [B]]);
+});
