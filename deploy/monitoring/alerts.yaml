@@ -73,3 +73,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot be scraped"
+      # Stopped nodes report nothing, and pods that are gone are not even scraped. The first part
+      # notices one cluster of several, for a day. The second holds for as long as no node answers.
+      - alert: StetAllNodesDown
+        expr: |-
+          (group by (cluster_name) (last_over_time(restate_failure_detector_nodes_total[1d]))
+          unless group by (cluster_name) (restate_failure_detector_nodes_total))
+          or on () absent(restate_failure_detector_nodes_total)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No node of {{ or $labels.cluster_name "Stet" }} answers'

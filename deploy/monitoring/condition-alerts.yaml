@@ -268,6 +268,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Calls wait for a limit or in a group, and nothing has moved for five minutes"
           description: 'Look at the holders with "stet invocations describe", and resume, cancel or kill them. If they wait for each other, raising the limit with "stet rules set" also ends it'
+      - alert: StetInvocationsPaused
+        expr: max by (cluster_name, node_name) (stet_condition{code="INVOCATIONS_PAUSED"}) > 0
+        for: 1m
+        labels: { severity: notice }
+        annotations:
+          summary: "{{ $labels.node_name }}: Retry policies have paused invocations, which wait for an operator"
+          description: '"stet invocations list paused" shows them. Fix the cause, and resume or kill them'
       - alert: StetClocksDiffer
         expr: max by (cluster_name, node_name) (stet_condition{code="CLOCKS_DIFFER"}) > 0
         for: 5m

@@ -46,7 +46,11 @@ import { openStreams } from "./features/streams.ts";
 import { openSubscriptions } from "./features/subscriptions.ts";
 import { openTracing } from "./features/tracing.ts";
 import { openWorkerList } from "./features/workers.ts";
-import { reportLeftInFuture, watchNodeConditions } from "./health/conditions.ts";
+import {
+  reportLeftInFuture,
+  reportPolicyPauses,
+  watchNodeConditions,
+} from "./health/conditions.ts";
 import { serveMetricsToNeighbours } from "./health/neighbours.ts";
 import { openReadiness } from "./health/readiness.ts";
 import { NodeStatus } from "./health/status.ts";
@@ -375,6 +379,8 @@ class StetNode {
       reportLeftInFuture(conditions, this.#partitions.leftInFuture());
       this.#deployments.checkReach(cluster);
       watchdog.check();
+      const leaders = this.#partitions.host?.leaderStatistics().values();
+      reportPolicyPauses(conditions, cluster.membership.self.nodeId, leaders);
       for (const feature of this.#features) feature.reportConditions?.();
     };
     this.#closers.push(watchNodeConditions(conditions, { ...watched, reportOthers }));

@@ -47,6 +47,14 @@ export const SERVICE_NOTICES = {
       'They continue by themselves then. To let them go now, raise it with "stet rules set", or ' +
       'use "stet rules give-back"',
   },
+  // This is no warning, since a rolling upgrade waits for `healthy`, and a pause can last for days.
+  INVOCATIONS_PAUSED: {
+    component: "invoker",
+    severity: "notice",
+    meaning: "Retry policies have paused invocations, which wait for an operator",
+    action: '"stet invocations list paused" shows them. Fix the cause, and resume or kill them',
+    alertAfter: "1m",
+  },
   JOURNAL_LONG: {
     component: "invoker",
     severity: "notice",

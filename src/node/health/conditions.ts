@@ -107,6 +107,18 @@ export function reportLeftInFuture(conditions: Conditions, names: readonly strin
   conditions.replace("CLOCK_SET_BACK", names.length > 0 ? [{ detail }] : []);
 }
 
+/** Reports how many invocations a policy has paused in the partitions that this node leads. */
+export function reportPolicyPauses(
+  conditions: Conditions,
+  nodeId: number,
+  leaders: Iterable<{ readonly pausedByPolicy: number | undefined }> = [],
+): void {
+  const count = [...leaders].reduce((sum, { pausedByPolicy = 0 }) => sum + pausedByPolicy, 0);
+  // Health merges equal texts of several nodes, so the text names its node.
+  const detail = `${count} on N${nodeId}`;
+  conditions.replace("INVOCATIONS_PAUSED", count > 0 ? [{ detail }] : []);
+}
+
 /** Checks the node every second, until the returned function is called. */
 export function watchNodeConditions(conditions: Conditions, node: WatchedNode): () => void {
   const { cluster, invoker, world } = node;

@@ -169,6 +169,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#undo.clear();
     this.invocations.retained.commitRecord();
     this.invocations.paused.commitRecord();
+    this.invocations.journals.policyPauses.commitRecord();
     this.invocations.retries.commitRecord();
     const hasLoaded = this.#isRecordWaiting;
     this.#isRecordWaiting = false;
@@ -214,6 +215,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.#undo.rollBack();
     this.invocations.retained.rollBackRecord();
     this.invocations.paused.rollBackRecord();
+    this.invocations.journals.policyPauses.rollBackRecord();
     this.invocations.retries.rollBackRecord();
     this.#isRecordWaiting = true;
   }

@@ -52,7 +52,10 @@ export class RetainedCounter {
       .then(() => countRetainedInvocations(snapshot, partitionId, () => this.#pause()))
       .then((count) => store.invocations.retained.begin(count))
       .then(() => countPausedInvocations(snapshot, partitionId, () => this.#pause()))
-      .then((count) => store.invocations.paused.begin(count))
+      .then(({ count, byPolicy }) => {
+        store.invocations.paused.begin(count);
+        store.invocations.journals.policyPauses.begin(byPolicy);
+      })
       .catch((error: unknown) => {
         if (this.#isClosed) return;
         logger.warn("Could not count retained invocations", { partition: partitionId, error });

@@ -92,3 +92,42 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, cluster_name: c, destination: down }
             exp_annotations: { summary: "Most deliveries to down fail, and its events wait" }
+
+  - name: a cluster that loses all its nodes and returns, beside one that keeps a node
+    interval: 1m
+    input_series:
+      - series: restate_failure_detector_nodes_total{state="alive", cluster_name="lost", node_name="a"}
+        values: 1x2 stale _x5 1x5
+      - series: restate_failure_detector_nodes_total{state="alive", cluster_name="c", node_name="a"}
+        values: 2x2 stale
+      - series: restate_failure_detector_nodes_total{state="alive", cluster_name="c", node_name="b"}
+        values: 2x2 1x12
+    alert_rule_test:
+      - alertname: StetAllNodesDown
+        eval_time: 3m45s
+        exp_alerts: []
+      - alertname: StetAllNodesDown
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster_name: lost }
+            exp_annotations: { summary: No node of lost answers }
+      - alertname: StetAllNodesDown
+        eval_time: 10m
+        exp_alerts: []
+
+  - name: the only cluster is down before Prometheus starts, and again later
+    interval: 1m
+    input_series:
+      - series: restate_failure_detector_nodes_total{state="alive", cluster_name="c", node_name="a"}
+        values: _x3 1x2 stale
+    alert_rule_test:
+      - alertname: StetAllNodesDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations: { summary: No node of Stet answers }
+      - alertname: StetAllNodesDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical, cluster_name: c }
+            exp_annotations: { summary: No node of c answers }

@@ -3,6 +3,7 @@ import type { KeyValueReader } from "#engine";
 import { keyAfter, prefixEnd, TABLES, tablePrefix } from "../keys.ts";
 import { kindOfTimerKey } from "../rows/timer-keys.ts";
 import { PartitionTables } from "../scans.ts";
+import { isPauseByPolicy, PolicyPauses } from "./policy-pauses.ts";
 
 type Kind = InvocationStatus["kind"] | undefined;
 
@@ -82,15 +83,23 @@ export async function countPausedInvocations(
   reader: KeyValueReader,
   partitionId: number,
   pause: () => Promise<void>,
-): Promise<number> {
+): Promise<{ readonly count: number; readonly byPolicy: PolicyPauses }> {
   const tables = new PartitionTables(reader, partitionId);
+  const byPolicy = new PolicyPauses();
   let [count, rows] = [0, 0];
-  let last: InvocationId | undefined;
-  for await (const [id, { event }] of tables.events()) {
+  // An invocation can be paused several times, and its last pause counts.
+  let last: { readonly id: InvocationId; readonly isByPolicy: boolean } | undefined;
+  const countLast = async (): Promise<void> => {
+    if (last === undefined || (await tables.invocation(last.id))?.kind !== "paused") return;
+    count++;
+    if (last.isByPolicy) byPolicy.add(last.id);
+  };
+  for await (const [id, stored] of tables.events()) {
     if (++rows % PAGE_ROWS === 0) await pause();
-    if (event.kind !== "paused" || id === last) continue;
-    last = id;
-    if ((await tables.invocation(id))?.kind === "paused") count++;
+    if (stored.event.kind !== "paused") continue;
+    if (id !== last?.id) await countLast();
+    last = { id, isByPolicy: isPauseByPolicy(stored) };
   }
-  return count;
+  await countLast();
+  return { count, byPolicy };
 }

@@ -62,6 +62,8 @@ export class InvocationRows implements InvocationTable {
     const before = this.#statuses.get(id);
     this.retained.note(before?.kind, status.kind);
     this.paused.note(before?.kind, status.kind);
+    if (before?.kind === "paused" && status.kind !== "paused")
+      this.journals.policyPauses.notePauseEnded(id);
     this.retries.note(id, before, status);
     this.longJournals.noteStatus(id, status);
     this.#observers.watcher?.onPut(id, before, status);
@@ -76,6 +78,7 @@ export class InvocationRows implements InvocationTable {
     const before = this.#statuses.get(id);
     this.retained.note(before?.kind, undefined);
     this.paused.note(before?.kind, undefined);
+    if (before?.kind === "paused") this.journals.policyPauses.notePauseEnded(id);
     this.retries.note(id, before, undefined);
     this.longJournals.noteStatus(id, undefined);
     this.#observers.watcher?.onDelete(id, before, result);

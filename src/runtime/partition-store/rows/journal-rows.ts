@@ -1,6 +1,7 @@
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import type { JournalTables, StoredEvent } from "#core/state-machine/index";
 import { tablePrefixes } from "../keys.ts";
+import { PolicyPauseCounter } from "../reads/policy-pauses.ts";
 import type { RecordObservers } from "../table-watcher.ts";
 import { InvocationEventTable } from "../tables/event-table.ts";
 import { JournalTable } from "../tables/journal-table.ts";
@@ -9,6 +10,7 @@ import type { TableContext } from "../tables/table-registry.ts";
 
 /** The journals of invocations, and the events that are stored with them. */
 export class JournalRows extends JournalTable implements JournalTables {
+  readonly policyPauses = new PolicyPauseCounter();
   readonly #events: InvocationEventTable;
   readonly #observers: RecordObservers;
 
@@ -39,6 +41,7 @@ export class JournalRows extends JournalTable implements JournalTables {
   }
 
   appendEvent(id: InvocationId, index: number, event: StoredEvent): void {
+    this.policyPauses.noteEvent(id, event);
     this.#events.append(id, index, event);
   }
 

@@ -28,4 +28,6 @@ export interface LeaderStatistics {
   readonly retained: number | undefined;
   /** Invocations that are paused; undefined until they are counted. */
   readonly paused: number | undefined;
+  /** This many of them were paused after a failure, and not by an operator. */
+  readonly pausedByPolicy: number | undefined;
 }

@@ -209,6 +209,7 @@ export class PartitionLeader implements InvokerHost {
       outboxWaiting: this.#outbox.waitingCount,
       retained: this.#options.store.invocations.retained.value,
       paused: this.#options.store.invocations.paused.value,
+      pausedByPolicy: this.#options.store.invocations.journals.policyPauses.value,
     };
   }
 
