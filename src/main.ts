@@ -25,6 +25,7 @@ const PLAIN_START = {
   dumpConfiguration: false,
   production: false,
   lostNodes: [],
+  trustsClock: false,
   machinePart: undefined,
 };
 

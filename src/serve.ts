@@ -152,6 +152,7 @@ export async function serve(
       certificates,
       ...protectionOptionsOf(configuration, request.production),
       lostNodes: (machinePart?.index ?? 1) === 1 ? request.lostNodes : [],
+      trustsClock: request.trustsClock,
       signal: stopping.signal,
       environment: process.env,
     });

@@ -15,7 +15,7 @@ export interface Clock {
    */
   onSetBack?(listener: () => void): () => void;
   /**
-   * Returns true if the time has run for `STEADY_MS` without a jump or a dispute between machines.
+   * Returns true if the time has run for `STEADY_MS` without a jump.
    * Only a node's guarded clock has this.
    */
   isSteady?(): boolean;

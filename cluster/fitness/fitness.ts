@@ -9,8 +9,10 @@ export interface ClockComparer {
   /** Returns the machine's own time, which the node's clock may have corrected. */
   read(): Pick<Vitals, "wallMs" | "isClockConfirmed">;
   notePing(nodeId: number, ping: ReceivedPing): void;
-  /** Called once the nodes are known. Partitions start when it resolves. */
-  compare(membership: Membership): Promise<void>;
+  /** Compares the clocks of these nodes from now on. Partitions start once it returns true. */
+  knowsTime(membership: Membership): boolean;
+  /** Tells operators why the time is unknown, given the last record of each partition's log. */
+  describeWait(lastRecords: readonly Uint8Array[]): string;
 }
 
 /** The vitals that a peer has sent last. */

@@ -11,7 +11,11 @@ import type { NodeCalls, NodeIdentity, NodeTransport } from "#transport";
 import type { Cluster, ClusterStatistics, LogStorageState } from "../cluster-options.ts";
 import type { FitnessMonitor } from "../fitness/fitness-monitor.ts";
 import { buildNodeRegistration, otherSeedAddresses } from "../formation/bootstrap.ts";
-import { markRestoreFinished, readRestoreOrigin } from "../formation/cluster-seed.ts";
+import {
+  markRestoreFinished,
+  readRestoreOrigin,
+  throwIfStartAborted,
+} from "../formation/cluster-seed.ts";
 import {
   type InitialMetadataOptions,
   markLostNodesGone,
@@ -35,6 +39,7 @@ import {
 } from "../placement/node-report.ts";
 import { PARTITION_TABLE_DOCUMENT } from "../placement/partition-table-codec.ts";
 import { findGroupPeerNodes } from "./close-nodes.ts";
+import { readLastRecords } from "./last-records.ts";
 import { LeadershipHandover } from "./leadership-handover.ts";
 import { monitorNode } from "./monitor-node.ts";
 import { type NodeBaseResources, NodeComponents } from "./node-machinery.ts";
@@ -48,6 +53,8 @@ const BACKOFF = { firstMs: 100, maxMs: 5_000 };
  * new cluster waits for its expected nodes, so a normal first start logs nothing.
  */
 const WAIT_LOG_INTERVAL_MS = 7_000;
+/** The delays between looks at the clocks. The first pings usually arrive within milliseconds. */
+const CLOCK_BACKOFF = { firstMs: 5, maxMs: 250 };
 
 /**
  * One member of a cluster: the implementation of `Cluster` that `startCluster` returns. It starts
@@ -222,11 +229,12 @@ export class ClusterNode implements Cluster {
     const founder = { options, directory, group, metadata, documents, provisioned, seed };
     void this.#writeNodes(founder);
     machinery.poke();
-    await this.#wait(known);
+    // After a crash, the store may hold the nodes of a time when the cluster was smaller.
+    const { commit } = machinery.metadataReplica.log.hardState;
+    await this.#wait(known.then(() => group.whenApplied(commit)));
     this.#neighbours.start();
-    const compared = options.clocks?.compare(this.membership);
-    // After the loss of a majority no other clock will be heard, and the operator is waiting.
-    if (options.recoverMetadata === undefined) await compared;
+    await this.#waitForTime();
+    machinery.followsTable = true;
     directory.setProvisioned();
     const placement = assertPresent(documents.placement, "the partition table is known");
     await machinery.replicaManager.follow(placement, false);
@@ -307,6 +315,23 @@ export class ClusterNode implements Cluster {
       next?.cancel();
       conditions?.clear("START_WAITS");
     }
+  }
+
+  /** Only the metadata group runs meanwhile, and it stamps no time. */
+  async #waitForTime(): Promise<void> {
+    const { options } = this.#foundation;
+    const { clocks, conditions, scheduler } = options;
+    let records: readonly Uint8Array[] | undefined;
+    for (let looks = 0; clocks?.knowsTime(this.membership) === false; looks++) {
+      throwIfStartAborted(options);
+      const delayMs = backoffMs(CLOCK_BACKOFF, looks);
+      if (delayMs === CLOCK_BACKOFF.maxMs) {
+        records ??= readLastRecords(this.#parts.multiRaft.store);
+        conditions?.report("START_WAITS", { detail: clocks.describeWait(records) });
+      }
+      await sleep(scheduler, delayMs);
+    }
+    conditions?.clear("START_WAITS");
   }
 
   get #parts(): NodeComponents {

@@ -73,6 +73,8 @@ export class NodeComponents {
   readonly groupController: RaftGroupController;
   readonly replicaManager: ReplicaManager;
   readonly admission: NodeAdmission;
+  /** No change of the partition table starts a replica before the node sets this. */
+  followsTable = false;
 
   private constructor(
     foundation: NodeBaseResources,
@@ -104,7 +106,8 @@ export class NodeComponents {
       onNodes: (nodes) => host.onNodes(nodes),
       onTable: (table) => {
         // Ignore a rejection: `follow` logs and retries its failures itself.
-        machinery?.replicaManager.follow(table, false).catch(() => undefined);
+        if (machinery?.followsTable)
+          machinery.replicaManager.follow(table, false).catch(() => undefined);
       },
       onChange: () => machinery?.poke(),
     });

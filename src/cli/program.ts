@@ -26,6 +26,8 @@ export interface ServerArguments {
    * the only replica of the cluster's metadata.
    */
   readonly lostNodes: readonly number[];
+  /** True if the operator vouches for this machine's clock. */
+  readonly trustsClock: boolean;
   /**
    * Identifies which of a machine's several nodes this process runs. The parent process passes it.
    */
@@ -148,6 +150,7 @@ function createServerCommand(options: ProgramOptions): Command {
         "last resort, for one start: recover the metadata after a permanent loss of quorum",
       ).argParser(addNodeIds),
     )
+    .option("--unsafe-trust-clock", "for one start: use this clock although no other confirms it")
     .addOption(new Option("--machine-part <json>").argParser(JSON.parse).hideHelp())
     .addOption(new Option("--no-logo").hideHelp())
     .addOption(new Option("--metadata-store-address <url>").hideHelp());
@@ -187,6 +190,7 @@ function toRequest(given: Readonly<Record<string, unknown>>): ServerArguments {
     dumpConfiguration: given["dumpConfig"] === true,
     production: given["production"] === true,
     lostNodes: (given["unsafeRecoverMetadata"] as readonly number[] | undefined) ?? [],
+    trustsClock: given["unsafeTrustClock"] === true,
     machinePart: given["machinePart"] as WorkerAssignment | undefined,
     flags,
   };

@@ -115,7 +115,7 @@ const ADMIN_WAIT_MS = 500;
  * clocks, disks and network.
  */
 export async function startNode(given: NodeOptions): Promise<RunningNode> {
-  const clocks = new PeerClocks(given.world);
+  const clocks = new PeerClocks(given.world.clock, given);
   const options = { ...given, world: { ...given.world, clock: clocks.guarded } };
   const tracer = await openTracing(options);
   const node = new StetNode({ ...options, tracer, caches: new DecryptedContentCaches() }, clocks);

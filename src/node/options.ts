@@ -36,6 +36,8 @@ export interface NodeOptions {
    * quorum. This node then continues alone.
    */
   readonly lostNodes?: readonly number[];
+  /** True if an operator vouches for the machine's clock, so that the start waits for no other. */
+  readonly trustsClock?: boolean;
   /** Aborts a start that is waiting for a cluster. */
   readonly signal?: AbortSignal;
   /** The environment variables, for AWS credentials and for starting the query process. */

@@ -113,7 +113,7 @@ describe("a node", () => {
 
     first.start();
     await trial.world.runFor(30_000);
-    expect(await trial.statusOf(first, READY)).toBe(503);
+    expect([first.isOpen, first.problems.join()]).toEqual([false, expect.stringMatching(/clocks/)]);
     second.start();
     await trial.world.runFor(7_000);
 

@@ -295,7 +295,7 @@ describe("a node with a damaged store", () => {
     await trial.world.runFor(1_000);
     expect(codesOf(survivor)).toContain("STORE_DAMAGED");
 
-    await restart(trial, survivor);
+    await restart(trial, survivor, { trustsClock: true });
     expect(survivor.otherStores.size).toBe(0);
     await recoverAlone(trial, survivor, lostNodes);
 
@@ -309,7 +309,7 @@ describe("a node with a damaged store", () => {
     strikeUnusedRows(survivor);
     await trial.world.runUntil(() => survivor.restarts > 0, REPAIR_MS, "a restart");
     for (const server of lost) server.crash();
-    await trial.world.runUntil(() => survivor.host !== undefined, REPAIR_MS, "a start");
+    await trial.world.runFor(10_000);
     expect(codesOf(survivor)).toContain("STORE_REBUILDING");
 
     // The operator renames the folder, as the manual says.

@@ -89,3 +89,70 @@ test.for([1, 2, 3])("%i machines follow a jump that all of them share", async (m
   expect(bank.conditions).toEqual([]);
   expect(cluster.leadershipCount).toBe(terms);
 });
+
+test.for([
+  ["behind", -WEEK, {}, "the third machine starts"],
+  ["ahead under two nodes", WEEK, { threads: 2 }, "the third machine starts"],
+  ["ahead, with the only copy of a partition", WEEK, { nodeCopies: 1 }, "the third machine starts"],
+  ["ahead", WEEK, {}, "it is set"],
+] as const)("after a power loss, two machines wait beside a clock that is %s", async (it) => {
+  const [, offsetMs, settings, remedy] = it;
+  const { world, cluster, runs, send, sick, machine, worstStampMs } = await start(3, settings);
+  const sound = cluster.servers.find((server) => !machine.includes(server)) as SimServer;
+  const today = new Date(world.wallMs).toISOString().slice(0, 10);
+  for (const server of cluster.servers) server.crash();
+  for (const server of machine) server.setClock(offsetMs);
+  for (const server of machine) server.start();
+  await world.runFor(10_000);
+  expect(sick.problems.join()).toMatch(/no other answers/);
+  for (const server of cluster.servers) if (server.firstName === sound.firstName) server.start();
+  await world.runFor(20_000);
+  expect(cluster.servers.filter(({ isOpen }) => isOpen)).toHaveLength(0);
+  expect(sick.problems.join()).toMatch(new RegExp(`${sound.name} has ${today}.* log is ${today}`));
+
+  if (remedy === "it is set") sick.setClock(0);
+  else cluster.startAll();
+  await world.runUntil(() => sick.host !== undefined, 30_000, "a start");
+  for (let count = 0; count < 12; count++) await send(sick, "soon", "?delay=1s");
+  await world.runFor(12_000);
+
+  expect(runs).toEqual(Array(12).fill("soon"));
+  expect(await world.settle(worstStampMs())).toBeLessThan(120_000);
+  const blamed = cluster.servers.filter(({ problems }) => / s (ahead|behind)/.test(`${problems}`));
+  expect(blamed.map(({ name }) => name)).toEqual(remedy === "it is set" ? [] : [sick.firstName]);
+});
+
+test.for([WEEK, -WEEK])(
+  "of five clocks, one that is off by %i ms does not beat two",
+  async (ms) => {
+    const { world, cluster, runs, send, sick, worstStampMs } = await start(5);
+    const sound = cluster.servers.filter((server) => server !== sick).slice(0, 2);
+    for (const server of cluster.servers) server.crash();
+    sick.setClock(ms);
+    for (const server of sound) server.start();
+    await world.runFor(8_000);
+    sick.start();
+    await world.runFor(8_000);
+    const offsetsMs = sound.map(({ host }) => Math.round((host?.nowMs() ?? 0) - world.wallMs));
+    expect([sick.isOpen, offsetsMs]).toEqual([false, [0, 0]]);
+
+    cluster.startAll();
+    await world.runUntil(() => sick.host !== undefined, 30_000, "a start");
+    await send(sick, "soon", "?delay=1s");
+    await world.runFor(5_000);
+
+    expect(runs).toEqual(["soon"]);
+    expect(await world.settle(worstStampMs())).toBeLessThan(60_000);
+  },
+);
+
+test("a node whose clock jumps back beside a dead node is the only one that is blamed", async () => {
+  const { world, cluster, sick } = await start(3);
+  const [dead, sound] = cluster.servers.filter((server) => server !== sick);
+  dead?.crash();
+  sick.setClock(-WEEK);
+  await world.runFor(12_000);
+
+  expect(sick.problems.join()).toMatch(/604800.0 s behind/);
+  expect(sound?.problems.join()).not.toMatch(/ s (ahead|behind)/);
+});

@@ -1,32 +1,38 @@
-/** Detects when this node's clock differs from the clocks of the other nodes. */
-
+/** Tells operators which clock is wrong, or why the node cannot know. */
+import type { Clock } from "#base/clock";
 import type { ConditionFinding } from "#base/conditions";
-import type { Membership } from "#cluster";
-import { CLOCK_TOLERANCE_MS } from "../clock/guarded-clock.ts";
-import type { PeerClocks } from "../clock/peer-clocks.ts";
+import type { NodeInfo } from "#cluster";
+import { decodeRecord } from "#core/records/command-codec";
+import { CLOCK_TOLERANCE_MS, type ClockWitnesses, MACHINES_MIN } from "../clock/choose-time.ts";
+import type { GuardedClock } from "../clock/guarded-clock.ts";
 import { isFirstOfMachine } from "./neighbours.ts";
 
-/**
- * Returns a finding if this node is more than a second off the median of the machines. Only the
- * first node of each machine checks, so a wrong clock is reported once. If there are only two
- * clocks, the clock that is ahead is reported.
- */
-export function findClockDifference(
-  self: Membership["self"],
-  clocks: PeerClocks,
-): readonly ConditionFinding[] {
-  if (!isFirstOfMachine(self)) return [];
-  const ownMs = clocks.ownOriginMs;
-  // The peer has read its clock up to a round trip earlier, so count only what lies beyond that.
-  const aheadMs = clocks
-    .witnesses()
-    .readings.map(
-      ({ originMs, errorMs }) =>
-        Math.max(0, originMs - ownMs) + Math.min(0, originMs + errorMs - ownMs),
-    );
-  const all = [0, ...aheadMs].sort((a, b) => a - b);
-  const offMs = -(all[Math.floor((all.length - 1) / 2)] ?? 0);
+/** A machine reports its clock if that is overruled, or ahead of all others that are in use. */
+export function findClockDifference(self: NodeInfo, clock: GuardedClock): ConditionFinding[] {
+  const { time, aheadMs } = clock.status();
+  if (time === undefined || !isFirstOfMachine(self)) return [];
+  const { machineCount, readings } = clock.witnesses();
+  const inUse = readings.filter((each) => each.isConfirmed || machineCount < MACHINES_MIN);
+  const leadsMs = inUse.map((each) => Math.max(0, time.originMs - each.originMs - each.errorMs));
+  const offMs = aheadMs === 0 && inUse.length > 0 ? Math.min(...leadsMs) : aheadMs;
   if (Math.abs(offMs) <= CLOCK_TOLERANCE_MS) return [];
   const seconds = (Math.abs(offMs) / 1_000).toFixed(1);
   return [{ detail: `N${self.nodeId} is ${seconds} s ${offMs > 0 ? "ahead" : "behind"}` }];
+}
+
+/** Returns the detail of `START_WAITS`. A clock that is before the log's time is likely wrong. */
+export function describeUnknownTime(
+  wall: Clock,
+  { readings }: ClockWitnesses,
+  lastRecords: readonly Uint8Array[],
+): string {
+  const print = (timeMs: number) => new Date(timeMs).toISOString();
+  const others = readings.map((it) => `${it.name} has ${print(it.originMs + wall.monotonicMs())}`);
+  const loggedMs = lastRecords.map((record) => decodeRecord(record).timeMs);
+  return (
+    `for clocks that agree. This machine has ${print(wall.nowMs())}, ` +
+    `${others.join(", ") || "no other answers"}, and the newest time in the log is ` +
+    `${loggedMs.length > 0 ? print(Math.max(...loggedMs)) : "unknown"}. Set the wrong clock, ` +
+    "start another machine, or restart one whose clock is right with --unsafe-trust-clock"
+  );
 }

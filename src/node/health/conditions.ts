@@ -143,7 +143,7 @@ export function watchNodeConditions(conditions: Conditions, node: WatchedNode): 
       void readProcess().then((readings) => reportProcessConditions(conditions, readings));
       conditions.replace(
         "CLOCKS_DIFFER",
-        findClockDifference(cluster.membership.self, node.clocks),
+        findClockDifference(cluster.membership.self, node.clocks.guarded),
       );
     }
   }

@@ -46,7 +46,12 @@ export function slowDisk(node: ClusterNode): Mend {
 
 /** The wall clock jumps a week ahead. The cluster needs `isBreakable`. */
 export function advanceClock(node: ClusterNode): Mend {
-  return control(node, `clock-ms ${CLOCK_AHEAD_MS}`);
+  return shiftClock(node, CLOCK_AHEAD_MS);
+}
+
+/** The wall clock is off by this much, also after a restart. The cluster needs `isBreakable`. */
+export function shiftClock(node: ClusterNode, offsetMs: number): Mend {
+  return control(node, `clock-ms ${offsetMs}`);
 }
 
 /** The link to the other nodes carries 128 kbit/s in each direction. */

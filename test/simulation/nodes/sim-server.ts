@@ -69,7 +69,7 @@ export interface ServerSettings {
 }
 
 /** What is said on the command line. */
-export type StartOptions = Pick<NodeOptions, "lostNodes">;
+export type StartOptions = Pick<NodeOptions, "lostNodes" | "trustsClock">;
 
 /** One run of a machine's process. */
 export interface ServerRun {

@@ -258,14 +258,14 @@ describe("a deployment", () => {
 describe("one wrong clock is reported once, by its own node", () => {
   /** What each node reports whose clock is that many milliseconds ahead. */
   function reportsOf(aheadMs: readonly number[], machines = [..."abcd"]): readonly unknown[] {
-    const nodes = [...aheadMs, 0].map((_, i) => {
+    const nodes = aheadMs.map((_, i) => {
       const machine = machines[i] as string;
       const nodeName = machines.indexOf(machine) === i ? machine : `${machine}.${i}`;
-      return { nodeId: i + 1, nodeName, machine, isAlive: i < aheadMs.length };
+      return { nodeId: i + 1, nodeName, machine, isAlive: true };
     });
     return aheadMs.flatMap((ownMs, i) => {
       const clock = { nowMs: () => 60_000 + ownMs, monotonicMs: () => 0 };
-      const clocks = new PeerClocks({ clock, scheduler: { after: () => ({ cancel() {} }) } });
+      const clocks = new PeerClocks(clock, {});
       for (const [at, theirsMs] of aheadMs.entries()) {
         const vitals = { wallMs: 60_000 + theirsMs - 500 } as Vitals;
         clocks.notePing(at + 1, { vitals, rttMs: 500, echoedAtMs: 0, bytesRead: 0 });
@@ -273,17 +273,17 @@ describe("one wrong clock is reported once, by its own node", () => {
       const membership = {
         self: nodes[i],
         nodes: () => nodes,
-        watch() {},
       } as unknown as Membership;
-      void clocks.compare(membership);
-      return findClockDifference(membership.self, clocks);
+      clocks.knowsTime(membership);
+      return findClockDifference(membership.self, clocks.guarded);
     });
   }
 
   test.each([
-    ["ahead", [0, 100, 5_000], [{ detail: "N3 is 4.9 s ahead" }]],
+    ["ahead", [0, 100, 5_000], [{ detail: "N3 is 5.5 s ahead" }]],
     ["behind", [-5_000, 0, 0], [{ detail: "N1 is 4.5 s behind" }]],
     ["of two", [0, 5_000], [{ detail: "N2 is 5.0 s ahead" }]],
+    ["no majority", [0, 5_000, 10_000], []],
     ["none", [0, 900, 400], []],
     ["alone", [7_000], []],
   ])("%s", (_, aheadMs, reports) => {
@@ -292,6 +292,6 @@ describe("one wrong clock is reported once, by its own node", () => {
 
   test("which is the first of its machine, whose nodes count once", () => {
     const reports = reportsOf([5_000, 5_000, 5_000, 0, 0], [..."aaabcd"]);
-    expect(reports).toEqual([{ detail: "N1 is 5.0 s ahead" }]);
+    expect(reports).toEqual([{ detail: "N1 is 5.5 s ahead" }]);
   });
 });
