@@ -12,7 +12,7 @@ const POLL = { timeout: 90_000, interval: 500 };
 const runs: string[] = [];
 const run = async (_: restate.Context, name: string) => void runs.push(name);
 const services = [restate.service({ name: "Shop", handlers: { run } })];
-const deployment = createServer(restate.createEndpointHandler({ services }));
+const deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
 let cluster: TestCluster;
 
 beforeAll(async () => {
@@ -36,7 +36,7 @@ const losePower = () => Promise.all(cluster.nodes.map(({ index }) => cluster.kil
 
 /** Makes 24 calls under idempotency keys, each until it succeeds. */
 async function callAll(name: string, delay?: string): Promise<void> {
-  for (let at = 0; at < 24; at++) {
+  const calls = Array.from({ length: 24 }, async (_, at) => {
     const url = `${nodeAt(at % 2).process.ingress}/Shop/run${delay ? `/send?delay=${delay}` : ""}`;
     const headers = { "content-type": "application/json", "idempotency-key": `${name}-${at}` };
     const call = async () => {
@@ -45,7 +45,8 @@ async function callAll(name: string, delay?: string): Promise<void> {
       return answer.ok;
     };
     await expect.poll(call, POLL).toBe(true);
-  }
+  });
+  await Promise.all(calls);
 }
 
 const runsOf = (name: string) => runs.filter((each) => each.startsWith(name));
