@@ -102,7 +102,8 @@ export class RecoveryOperatorService {
     const { nodeId: wanted } = request;
     const best = found.find(({ nodeId }) => wanted === undefined || nodeId === wanted);
     if (best === undefined) {
-      throw new ClusterError("NODE_UNREACHABLE", `No replica of partition ${partitionId} answers`);
+      const empty = present.filter(({ nodeId }) => wanted === undefined || nodeId === wanted);
+      throw noSurvivorError(partitionId, empty, wanted);
     }
     // Use the membership of the newest log, since other logs may hold an outdated one.
     if (survivorsFormQuorum(found[0] ?? best, found)) {
@@ -133,6 +134,18 @@ export class RecoveryOperatorService {
     await cluster.calls.call(target, payload, { timeoutMs: RECOVER_TIMEOUT_MS });
     return { partitionId, survivors, recoveredFrom };
   }
+}
+
+/** @param wanted the node that the operator has chosen, if any */
+function noSurvivorError(partitionId: number, empty: readonly SurvivingReplica[], wanted: unknown) {
+  const where = wanted === undefined ? "" : ` on node ${wanted}`;
+  const nodes = empty.map(({ nodeId }) => `node ${nodeId}`).join(" and ");
+  const text =
+    empty.length === 0
+      ? `No replica of partition ${partitionId} answers${where}`
+      : `Partition ${partitionId} has only an empty replica on ${nodes}. Recover it from a node ` +
+        "that has its data, or restore a backup";
+  return new ClusterError("NODE_UNREACHABLE", text);
 }
 
 function describeSurvivor({

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { encodeJson } from "#base/json-bytes";
+import { RecoveryOperatorService } from "../../../../cluster/operators/operator-recovery.ts";
+import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
+import { encodePartitionTable } from "../../../../cluster/placement/partition-table-codec.ts";
+import { stub } from "../../stub.ts";
+import { placementNodes } from "../placement/placement-model.ts";
+
+const EMPTY = { partitionId: 0, replicaId: 1, voters: [], votersOutgoing: [] };
+
+test.each([
+  [[], undefined, /^No replica of partition 0 answers$/],
+  [[EMPTY], undefined, /^Partition 0 has only an empty replica on node 1\./],
+  [[EMPTY], 1, /^Partition 0 has only an empty replica on node 1\./],
+  [[EMPTY], 2, /^No replica of partition 0 answers on node 2$/],
+])("an unsafe recovery without data says what is left (%#)", async (replicas, nodeId, text) => {
+  const replication = { nodeCopies: 2, zoneCopies: 1 };
+  const table = planInitialTable({ partitionCount: 1, nodes: placementNodes(3), replication });
+  const cluster = {
+    metadata: { get: async () => ({ contents: encodePartitionTable(table), version: 1 }) },
+    membership: { nodes: () => [{ nodeId: 1, isAlive: true }] },
+    calls: { call: async () => encodeJson({ nodeId: 1, replicas }) },
+  };
+  const service = new RecoveryOperatorService(stub({ cluster }));
+
+  const recovered = service.unsafeRecover({ partitionId: 0, nodeId, acceptDataLoss: true });
+
+  await expect(recovered).rejects.toThrow(text);
+});
