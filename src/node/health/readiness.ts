@@ -2,7 +2,7 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { Cluster, PartitionLog } from "#cluster";
+import { type Cluster, machineOf, type PartitionLog } from "#cluster";
 import type { Feature, NodeParts } from "../feature.ts";
 
 const CAUGHT_UP_SERVICE = "node.caught-up";
@@ -65,8 +65,10 @@ export class Readiness implements Feature {
     const { unfitness } = this.#cluster.fitness;
     if (unfitness?.cause === "disk-hung" && !unfitness.isRecovering)
       return "this node's disk hangs";
-    // A thin link looks well while it carries nothing, so this lasts until the probation ends.
-    if (unfitness?.cause === "link") return "this node's link to the others is bad";
+    // A thin link looks well while it carries nothing, so this lasts through the probation. That is
+    // only a suspicion, which must not take the last nodes away from a balancer.
+    if (unfitness?.cause === "link" && (!unfitness.isRecovering || areMostWell(this.#cluster)))
+      return "this node's link to the others is bad";
     return this.#caughtUp === "machine" ? undefined : "this node is catching up after its start";
   }
 
@@ -135,6 +137,17 @@ export class Readiness implements Feature {
     );
     return await Promise.all(answers);
   }
+}
+
+/** True if most machines are up and may lead. This node's own machine counts against that. */
+function areMostWell({ membership, fitness }: Cluster): boolean {
+  const nodes = membership.nodes().filter(({ storageState }) => storageState !== "gone");
+  const unable = fitness.peers().filter(({ vitals }) => vitals.unfitness || vitals.declines);
+  const unwell = nodes.filter(
+    ({ nodeId, isAlive }) => !isAlive || unable.some((peer) => peer.nodeId === nodeId),
+  );
+  const unwellCount = new Set([membership.self, ...unwell].map(machineOf)).size;
+  return unwellCount < new Set(nodes.map(machineOf)).size / 2;
 }
 
 /**

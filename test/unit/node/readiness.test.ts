@@ -6,13 +6,14 @@ import { stub } from "../stub.ts";
 
 const CUT_OFF = "this node reaches no majority of its cluster";
 
-async function start(voters: string, partitions: readonly string[]) {
+async function start(voters: string, partitions: readonly string[], fitness = {}) {
   const { world, options } = surroundings();
-  const nodesOf = (ids: string) => [...ids].map((id) => ({ nodeId: Number(id), isAlive: true }));
+  const nodesOf = (ids: string) =>
+    [...ids].map((id) => ({ nodeId: Number(id), nodeName: id, isAlive: true }));
   const nodes = nodesOf("12345");
   const cluster = {
     calls: { register() {} },
-    fitness: {},
+    fitness,
     membership: { self: nodes[0], nodes: () => nodes },
     partitions: () => [],
     groups: () => [{ confState: { voters: [...voters].map(Number) } }],
@@ -55,3 +56,23 @@ test("a node is cut off after four checks in a row without a majority", async ()
 
   expect(obstacles).toEqual([undefined, undefined, undefined, CUT_OFF, undefined]);
 });
+
+const BAD_LINK = "this node's link to the others is bad";
+const UNFIT = { unfitness: {} };
+
+test.each([
+  [true, "12345", [UNFIT, {}], BAD_LINK],
+  [true, "12345", [UNFIT, UNFIT], undefined],
+  [true, "12345", [UNFIT, { declines: true }], undefined],
+  [true, "1234", [UNFIT], undefined],
+  [false, "1234", [UNFIT, UNFIT], BAD_LINK],
+])(
+  "a probation makes a node unready only while most are well (%#)",
+  async (isRecovering, living, others, text) => {
+    const peers = () => others.map((vitals, at) => ({ nodeId: at + 2, vitals }));
+    const unfitness = { cause: "link", isRecovering };
+    const obstacleAfter = await start("123", ["123"], { unfitness, peers });
+
+    expect(obstacleAfter(living, 1)).toBe(text);
+  },
+);
