@@ -145,7 +145,7 @@ export interface ClusterTiming {
 export type StartPhase = "awaiting-provisioning" | "joining" | "starting" | "running";
 
 /**
- * Opens the engine in a directory. The engine calls `onDamage` when it finds a damaged file, and
+ * Opens the engine in a directory. The engine calls `onDamage` when it cannot write, and
  * `format` for the newest format that it may write.
  */
 export type EngineFactory = (

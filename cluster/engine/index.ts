@@ -6,7 +6,6 @@
  * until then only a replay of the log restores it.
  */
 export { withCompression } from "./compressing-engine.ts";
-export { isCorruption } from "./corruption.ts";
 export type { EngineStatistics } from "./engine-statistics.ts";
 export {
   type KeyRange,
@@ -21,4 +20,6 @@ export {
 export { MemoryEngine } from "./memory-engine.ts";
 export { openRocksDbEngine, openRocksDbReader, type RocksDbOptions } from "./rocksdb-engine.ts";
 export { SortedRows } from "./sorted-rows.ts";
+export { isDiskFull, isStoreFailure, StoreFailure } from "./store-failure.ts";
+export { watchReads } from "./watched-engine.ts";
 export { WriteBatch } from "./write-batch.ts";

@@ -4,7 +4,6 @@ import { assert } from "#base/assert";
 import { errorMessage } from "#base/error-message";
 import { BlobReclaimer, type CompactableSession } from "./blob-reclaimer.ts";
 import { withCompression, withDecompression } from "./compressing-engine.ts";
-import { isCorruption } from "./corruption.ts";
 import { type EngineStatistics, parseRocksDbStatistics } from "./engine-statistics.ts";
 import {
   type KeyRange,
@@ -18,6 +17,7 @@ import {
 } from "./key-value-engine.ts";
 import { loadRocksDbBinding } from "./native-binding.ts";
 import { ReopeningStore } from "./reopening-store.ts";
+import { isDiskFull, StoreFailure } from "./store-failure.ts";
 import { BATCH_DELETE, BATCH_PUT, type WriteBatch } from "./write-batch.ts";
 
 /** Memory and table settings. All other settings keep the defaults of the RocksDB binding. */
@@ -39,8 +39,8 @@ export interface RocksDbOptions {
    */
   onFailure?(error: Error): void;
   /**
-   * Called for each operation that fails because a file is damaged, before `onFailure`. A
-   * compaction that meets such a file makes the next write fail.
+   * Called if a write or a flush fails for a reason other than a full disk, before `onFailure`. A
+   * compaction that cannot read a file makes them fail. `watchReads` reports all other reads.
    */
   onDamage?(error: Error): void;
   /** Called when writes start waiting for disk space, and when they resume. */
@@ -197,7 +197,6 @@ const READ_BATCH_CAPACITY = 32;
  * accepts writes again once it finds some.
  */
 const SPACE_RETRY_MS = 500;
-const NO_SPACE = /No space left on device|Disk quota exceeded/;
 /**
  * The most consecutive retries of a write that fails for an unknown reason. Such failures can occur
  * just as a full disk gets space again.
@@ -206,26 +205,14 @@ const UNEXPLAINED_MAX = 3;
 
 class SessionReader implements KeyValueReader {
   protected readonly session: NativeSession;
-  readonly #onDamage: RocksDbOptions["onDamage"];
   #gathering: NativeReadBatch | undefined;
 
-  constructor(session: NativeSession, onDamage?: RocksDbOptions["onDamage"]) {
+  constructor(session: NativeSession) {
     this.session = session;
-    this.#onDamage = onDamage;
-  }
-
-  /** Reports an error if it shows damage, and returns it. */
-  protected noted(error: unknown): unknown {
-    if (isCorruption(error)) this.#onDamage?.(error as Error);
-    return error;
   }
 
   async get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    try {
-      return (await this.#sharedBatch().get(key)) ?? undefined;
-    } catch (error) {
-      throw this.noted(error);
-    }
+    return (await this.#sharedBatch().get(key)) ?? undefined;
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
@@ -233,11 +220,7 @@ class SessionReader implements KeyValueReader {
     const batch = this.#sharedBatch();
     const found: Promise<Uint8Array | null>[] = [];
     for (const key of keys) found.push(batch.get(key));
-    try {
-      return (await Promise.all(found)).map((value) => value ?? undefined);
-    } catch (error) {
-      throw this.noted(error);
-    }
+    return (await Promise.all(found)).map((value) => value ?? undefined);
   }
 
   /**
@@ -290,7 +273,7 @@ class SessionReader implements KeyValueReader {
         bytes += row.value?.length ?? 0;
         if (bytes >= bytesMax && rows.length % range.capacity === 0) iterator.destroy();
       });
-      iterator.on("error", (error) => reject(this.noted(error)));
+      iterator.on("error", reject);
       iterator.on("close", () => resolve(rows));
     });
   }
@@ -301,12 +284,8 @@ class SessionReader implements KeyValueReader {
     const isCareful = options.bytesMax !== undefined && (await this.#hasManyLargeValues());
     const capacity = isCareful ? CAREFUL_ROWS : ITERATE_PAGE_ROWS;
     const native = nativeRange(range, { ...options, limit }, capacity);
-    try {
-      for await (const row of this.session.iterator(native)) {
-        yield row.value === null ? { key: row.key, value: EMPTY } : row;
-      }
-    } catch (error) {
-      throw this.noted(error);
+    for await (const row of this.session.iterator(native)) {
+      yield row.value === null ? { key: row.key, value: EMPTY } : row;
     }
   }
 }
@@ -416,11 +395,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   readonly directory: string;
 
   constructor(session: NativeSession, directory: string, options: RocksDbOptions) {
-    super(session, options.onDamage);
+    super(session);
     this.directory = directory;
     this.#options = options;
     this.#reclaimer = new BlobReclaimer(session, directory, (error) => {
-      this.noted(error);
       options.onReclaimOutcome?.(error);
     });
   }
@@ -430,7 +408,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   }
 
   snapshot(): KeyValueSnapshot {
-    return new RocksDbSnapshot(this.session.snapshot(), this.#options.onDamage);
+    return new RocksDbSnapshot(this.session.snapshot());
   }
 
   write(batch: WriteBatch): Promise<void> {
@@ -443,11 +421,11 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   async flush(): Promise<void> {
     await this.#running;
     this.#refuseAfterFailure();
-    await this.session.flush().catch((error: unknown) => Promise.reject(this.noted(error)));
+    await this.session.flush().catch((error: unknown) => Promise.reject(this.#noted(error)));
   }
 
   compact(): Promise<void> {
-    return this.session.compact().catch((error: unknown) => Promise.reject(this.noted(error)));
+    return this.session.compact();
   }
 
   async statistics(names: readonly string[]): Promise<EngineStatistics> {
@@ -483,10 +461,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
         // Remember the failure and refuse all later batches, since they must not become visible
         // without this batch.
         const isFirst = this.#failure === undefined;
-        this.#failure ??= this.noted(error);
+        this.#failure ??= this.#noted(error);
         for (const write of writes) write.reject(error);
         const isGivenUp = this.#isFull && this.#closing.signal.aborted;
-        if (isFirst && !isGivenUp) this.#options.onFailure?.(storeFailure(error));
+        if (isFirst && !isGivenUp) this.#options.onFailure?.(writeError(error));
       }
     }
     this.#running = undefined;
@@ -510,7 +488,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
         return;
       } catch (error) {
         const reason = await this.#failureReason();
-        const hasNoSpace = reason !== undefined && NO_SPACE.test(reason.message);
+        const hasNoSpace = isDiskFull(reason);
         if (hasNoSpace) this.#setFull(true);
         unexplained = reason === undefined ? unexplained + 1 : 0;
         const isFinal = (reason !== undefined && !hasNoSpace) || unexplained > UNEXPLAINED_MAX;
@@ -533,6 +511,14 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     }
   }
 
+  /** Reports the error of a write or a flush as damage, and returns the error to throw. */
+  #noted(error: unknown): unknown {
+    if (this.#isFull || isDiskFull(error) || this.#closing.signal.aborted) return error;
+    const failure = new StoreFailure(error);
+    this.#options.onDamage?.(failure);
+    return failure;
+  }
+
   #setFull(isFull: boolean): void {
     if (this.#isFull === isFull) return;
     this.#isFull = isFull;
@@ -546,12 +532,10 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   }
 }
 
-function storeFailure(cause: unknown): Error {
-  const message = isCorruption(cause)
-    ? `A file of the store is damaged, and blocks all writes: ${errorMessage(cause)}. The next ` +
-      "start repairs the store, or says why it cannot"
-    : "The store could not be written. Check space and health of the disk below the data " +
-      "directory, then start again: nothing that was acknowledged is lost, the log has it";
+function writeError(cause: unknown): Error {
+  const message =
+    `The store takes no more writes: ${errorMessage(cause)}. Check the disk below the data ` +
+    "directory. The next start repairs the store, or says why it cannot";
   return new Error(message, { cause });
 }
 

@@ -63,6 +63,8 @@ export interface PartitionLog {
    * is not possible.
    */
   transferLeadership(nodeId: number): void;
+  /** Stops this replica until the node restarts, as an error of its state machine does. */
+  fail(error: unknown): void;
   /**
    * Reports that the store has durably flushed everything up to `index`, so the log may be
    * compacted up to there.

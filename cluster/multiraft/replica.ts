@@ -178,7 +178,7 @@ export class Replica implements PartitionLog {
         this.#recovering = undefined;
         this.#guard(() => this.#startCore(machine));
       },
-      (error: unknown) => this.#fail(error),
+      (error: unknown) => this.fail(error),
     );
   }
 
@@ -410,7 +410,7 @@ export class Replica implements PartitionLog {
       onPause: () => this.#announce(),
       resume: (run) => this.#guardAndSchedule(run),
       defer: (run) => this.#host.defer(run),
-      fail: (error) => this.#fail(error),
+      fail: (error) => this.fail(error),
       nowMs: () => this.#host.nowMs(),
       onApplied: (count, committedMs, startMs) =>
         recordApplyMetrics(this.#host, { isLeader: this.isLeader, count, committedMs, startMs }),
@@ -577,7 +577,7 @@ export class Replica implements PartitionLog {
     try {
       run();
     } catch (error) {
-      this.#fail(error);
+      this.fail(error);
     }
   }
 
@@ -586,7 +586,7 @@ export class Replica implements PartitionLog {
     if (!this.#isStopped) this.#host.schedule(this);
   }
 
-  #fail(error: unknown): void {
+  fail(error: unknown): void {
     if (this.#isStopped) return;
     this.#failure = error instanceof Error ? error : new Error(String(error));
     this.#host.metrics.onFailed(this.group);

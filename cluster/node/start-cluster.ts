@@ -40,8 +40,6 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
   const cleanup: (() => Promise<void> | void)[] = [() => directory.close()];
   try {
     const repair = new StoreRepair(options, directory);
-    const engine = await openEngine(options, directory, repair);
-    if (typeof options.engine === "function") cleanup.push(() => engine.close());
     let node: ClusterNode | undefined;
     /**
      * True while this node writes the data to restore or starts its Raft groups, but not while it
@@ -50,14 +48,25 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     let isPreparing = true;
     const signs = new ExistingClusterDetector(options.clock, options.conditions ?? NOOP_CONDITIONS);
     const fitness = new FitnessMonitor(options);
-    const transport = await openTransport(options, directory, {
-      vitals: fitness,
-      onExpected: (caller) => signs.noteCaller(caller),
-      admit: (identity) => node?.refusalOf(identity),
-      closeNodes: () => node?.closeNodes(),
-    });
-    cleanup.push(() => transport.close());
-    repair.answerPeers(transport);
+    let opened: NodeTransport | undefined;
+    // A node that cannot run on its store needs its peers before it has an engine.
+    const connect = async () => {
+      if (opened !== undefined) return opened;
+      const transport = await openTransport(options, directory, {
+        vitals: fitness,
+        onExpected: (caller) => signs.noteCaller(caller),
+        admit: (identity) => node?.refusalOf(identity),
+        closeNodes: () => node?.closeNodes(),
+      });
+      cleanup.push(() => transport.close());
+      repair.answerPeers(transport);
+      options.onTransport?.(transport);
+      opened = transport;
+      return transport;
+    };
+    const engine = await openEngine(options, directory, repair, connect);
+    if (typeof options.engine === "function") cleanup.push(() => engine.close());
+    const transport = await connect();
     // Write the data to restore in the background, so that other nodes can learn meanwhile that
     // this node is about to create the cluster.
     const staging = stageRestore(options, { directory, engine }, () =>
@@ -75,7 +84,6 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
       if (node === undefined) throw notProvisioned(options);
       return node.answerJoin(payload);
     });
-    options.onTransport?.(transport);
     const staged = await staging;
     const isMember = directory.identity.nodeId !== 0;
     isPreparing = false;
@@ -155,6 +163,7 @@ async function openEngine(
   { engine, removeEngine }: ClusterOptions,
   directory: DataDirectory,
   repair: StoreRepair,
+  connect: () => Promise<NodeTransport>,
 ): Promise<KeyValueEngine> {
   if (typeof engine !== "function") return engine;
   // An abandoned restore may have filled the disk, so that the engine cannot even be opened. Delete
@@ -162,7 +171,7 @@ async function openEngine(
   if (hasPendingRestore(directory)) removeEngine?.(directory.enginePath);
   // The rows of a restore are either discarded, or found a new cluster with the newest format.
   const format = () => (hasPendingRestore(directory) ? FORMAT_VERSION : directory.formatVersion);
-  return repair.openEngine(engine, format);
+  return repair.openEngine(engine, format, connect);
 }
 
 function notProvisioned({ nodeName }: ClusterOptions): ClusterError {

@@ -15,7 +15,12 @@ export interface ImageExchangeOptions {
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   /** Returns the other replicas of a group that may have its state. */
-  sourcesOf(replica: Replica): readonly { readonly nodeId: number; readonly replicaId: number }[];
+  sourcesOf(replica: Replica): readonly ImageSource[];
+}
+
+export interface ImageSource {
+  readonly nodeId: number;
+  readonly replicaId: number;
 }
 
 interface ImageRequest {
@@ -91,7 +96,7 @@ export class ImageExchange {
    * continues from it, and with false if the replica stops first.
    */
   async fetch(replica: Replica): Promise<boolean> {
-    const { scheduler, logger, sourcesOf } = this.#options;
+    const { transport, scheduler, logger, sourcesOf } = this.#options;
     const { group } = replica;
     const waiting: WaitingReplica = { replica, isReceiving: false, hasImage: false };
     this.#waiting.set(group, waiting);
@@ -101,7 +106,7 @@ export class ImageExchange {
       try {
         if (source === undefined) throw snapshotRefusedError(group, "no other replica is known");
         const { nodeId, replicaId } = source;
-        await this.#request(nodeId, { group, replicaId, indexMin: indexMinOf(replica) });
+        await requestImage(transport, nodeId, { group, replicaId, indexMin: indexMinOf(replica) });
       } catch (error) {
         if (isTimeout(error) && waiting.isReceiving) continue;
         logger.debug("Could not fetch a snapshot for store repair", {
@@ -118,27 +123,9 @@ export class ImageExchange {
   }
 
   /** Returns another node that has just read a whole image for this replica, if there is one. */
-  async findSource(replica: Replica): Promise<number | undefined> {
-    const { transport, logger, sourcesOf } = this.#options;
-    const { group } = replica;
-    for (const { nodeId, replicaId } of sourcesOf(replica)) {
-      const request = { group, replicaId, indexMin: indexMinOf(replica), isTrial: true };
-      for (let i = 0; i < TRIAL_REQUESTS_MAX && transport.isAlive(nodeId); i++) {
-        try {
-          await this.#request(nodeId, request);
-          return nodeId;
-        } catch (error) {
-          if (isTimeout(error)) continue;
-          logger.debug("A peer cannot send a snapshot for store repair", {
-            group,
-            nodeId,
-            error: errorMessage(error),
-          });
-          break;
-        }
-      }
-    }
-    return undefined;
+  findSource(replica: Replica): Promise<number | undefined> {
+    const wanted = { group: replica.group, indexMin: indexMinOf(replica) };
+    return findImageSource(this.#options, wanted, this.#options.sourcesOf(replica));
   }
 
   /** Stages a requested image, and makes the replica's log continue from it. */
@@ -166,11 +153,6 @@ export class ImageExchange {
   /** Resolves when no image is open. Call it after closing the connections. */
   async whenImagesClosed(): Promise<void> {
     await Promise.allSettled(this.#sending.values());
-  }
-
-  #request(nodeId: number, request: ImageRequest): Promise<unknown> {
-    const target = { nodeId, service: SEND_IMAGE_SERVICE };
-    return this.#options.transport.call(target, encodeJson(request), { timeoutMs: REQUEST_MS });
   }
 
   async #send(request: ImageRequest, nodeId: number): Promise<void> {
@@ -212,11 +194,42 @@ export class ImageExchange {
   }
 }
 
+/** Asks each source in turn to read a whole image, and returns the first node that has. */
+export async function findImageSource(
+  { transport, logger }: Pick<ImageExchangeOptions, "transport" | "logger">,
+  { group, indexMin }: Pick<ImageRequest, "group" | "indexMin">,
+  sources: readonly ImageSource[],
+): Promise<number | undefined> {
+  for (const { nodeId, replicaId } of sources) {
+    const request = { group, replicaId, indexMin, isTrial: true };
+    for (let i = 0; i < TRIAL_REQUESTS_MAX && transport.isAlive(nodeId); i++) {
+      try {
+        await requestImage(transport, nodeId, request);
+        return nodeId;
+      } catch (error) {
+        if (isTimeout(error)) continue;
+        logger.debug("A peer cannot send a snapshot for store repair", {
+          group,
+          nodeId,
+          error: errorMessage(error),
+        });
+        break;
+      }
+    }
+  }
+  return undefined;
+}
+
+function requestImage(transport: NodeTransport, nodeId: number, request: ImageRequest) {
+  const target = { nodeId, service: SEND_IMAGE_SERVICE };
+  return transport.call(target, encodeJson(request), { timeoutMs: REQUEST_MS });
+}
+
 function isTimeout(error: unknown): boolean {
   return (error as { code?: string }).code === "CALL_TIMED_OUT";
 }
 
 /** An image must reach the start of the log, and the last change of members that was applied. */
-function indexMinOf({ log }: Replica): number {
+export function indexMinOf({ log }: Pick<Replica, "log">): number {
   return Math.max(1, log.compacted.index, log.configurations.at(-1)?.index ?? 0);
 }

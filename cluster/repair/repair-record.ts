@@ -24,7 +24,7 @@ export interface RepairRecord {
   readonly damage: string | null;
   /**
    * The groups that the next start may give up if it cannot read them, since other nodes have just
-   * read them. It is `all` if the node cannot run on its store.
+   * read them. It is `all` if the node cannot run on its store, so that the start has to ask them.
    */
   readonly mayLose: readonly number[] | "all";
   /** True from the moment that the new store is complete until it has the name of the old one. */

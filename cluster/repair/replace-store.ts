@@ -4,12 +4,13 @@
  */
 import { dirname, join } from "node:path";
 import { errorMessage } from "#base/error-message";
-import { isCorruption, type KeyRange, type KeyValueEngine, WriteBatch } from "#engine";
+import { isStoreFailure, type KeyRange, type KeyValueEngine, WriteBatch } from "#engine";
 import type { ClusterOptions, StoreRepairOptions } from "../cluster-options.ts";
 import { LogStore } from "../log-store/log-store.ts";
 import type { DataDirectory } from "../membership/data-directory.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
-import type { LostReplica, RepairRecord, RepairRecordFile } from "./repair-record.ts";
+import { indexMinOf } from "./image-exchange.ts";
+import type { LostReplica, RepairRecordFile } from "./repair-record.ts";
 
 export interface ReplaceStoreOptions {
   readonly options: ClusterOptions;
@@ -21,6 +22,10 @@ export interface ReplaceStoreOptions {
 
 export interface StoredReplica extends LostReplica {
   readonly keys: KeyRange;
+  /** The ids of the replicas that have the state, as far as the log knows. */
+  readonly holders: readonly number[];
+  /** The log cannot continue from an image with a lower index. */
+  readonly indexMin: number;
   /** True if no other node can send an image of the group. */
   readonly isOnlyCopy: boolean;
   /** True if the log alone cannot rebuild the state. */
@@ -58,7 +63,9 @@ export function describeNeeded({ group, isOnlyCopy }: StoredReplica, options: Cl
 }
 
 /** Lists the replicas that have entries in the node's log, which no other code may have open. */
-async function readStoredReplicas(parts: ReplaceStoreOptions): Promise<readonly StoredReplica[]> {
+export async function readStoredReplicas(
+  parts: ReplaceStoreOptions,
+): Promise<readonly StoredReplica[]> {
   const { options, directory } = parts;
   const { clock, scheduler, random, logger, platform, log: settings } = options;
   const store = await LogStore.open({
@@ -97,7 +104,8 @@ export function storedReplicasOf(
       const isAlone = holders.length < 2 && holders.every((id) => [id, 0].includes(replicaId));
       // After the loss of a majority, the other members may never return.
       const isOnlyCopy = isAlone || options.recoverMetadata !== undefined;
-      return { group, replicaId, keys, isOnlyCopy, isCompacted: log.compacted.index > 0 };
+      const [indexMin, isCompacted] = [indexMinOf({ log }), log.compacted.index > 0];
+      return { group, replicaId, keys, holders, indexMin, isOnlyCopy, isCompacted };
     });
 }
 
@@ -112,7 +120,7 @@ export function storedReplicasOf(
 export async function writeNewStore(
   parts: ReplaceStoreOptions,
   damaged: KeyValueEngine | undefined,
-  mayLose: RepairRecord["mayLose"],
+  mayLose: readonly number[],
 ): Promise<string | undefined> {
   const { options, repair, directory, file } = parts;
   const replicas = await readStoredReplicas(parts);
@@ -124,7 +132,7 @@ export async function writeNewStore(
     for (const replica of replicas) {
       const { group, replicaId, keys, isOnlyCopy } = replica;
       if (damaged !== undefined && (await readRows(damaged, keys, { target: draft }))) continue;
-      if (isOnlyCopy || (mayLose !== "all" && !mayLose.includes(group))) {
+      if (isOnlyCopy || !mayLose.includes(group)) {
         needed = replica;
         break;
       }
@@ -194,6 +202,23 @@ export async function noteSwapBack(parts: ReplaceStoreOptions): Promise<void> {
   });
 }
 
+/** False if not even an empty store opens. The machine is then at fault, and not the files. */
+export async function canOpenEmptyStore(parts: ReplaceStoreOptions): Promise<boolean> {
+  const path = draftPathOf(parts.directory);
+  const empty = await parts.open(path).catch(() => undefined);
+  await empty?.close();
+  parts.repair.removeFolder(path);
+  return empty !== undefined;
+}
+
+/** True if every row of every replica can be read. */
+export async function isReadable(parts: ReplaceStoreOptions, engine: KeyValueEngine) {
+  for (const { keys } of await readStoredReplicas(parts)) {
+    if (!(await readRows(engine, keys, { signal: parts.options.signal }))) return false;
+  }
+  return true;
+}
+
 function draftPathOf({ enginePath }: DataDirectory): string {
   return `${enginePath}.new`;
 }
@@ -202,7 +227,10 @@ function draftPathOf({ enginePath }: DataDirectory): string {
 export async function readRows(
   source: KeyValueEngine,
   keys: KeyRange,
-  { target, signal }: { readonly target?: KeyValueEngine; readonly signal?: AbortSignal },
+  {
+    target,
+    signal,
+  }: { readonly target?: KeyValueEngine; readonly signal?: AbortSignal | undefined },
 ): Promise<boolean> {
   const snapshot = source.snapshot();
   let [batch, bytes] = [new WriteBatch(), 0];
@@ -219,7 +247,7 @@ export async function readRows(
     await target?.write(batch);
     return true;
   } catch (error) {
-    if (isCorruption(error)) return false;
+    if (isStoreFailure(error)) return false;
     throw error;
   } finally {
     await snapshot.release();

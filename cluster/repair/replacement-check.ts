@@ -1,28 +1,22 @@
 import type { KeyValueEngine } from "#engine";
-import type { MultiRaft } from "../multiraft/multi-raft.ts";
-import type { ImageExchange } from "./image-exchange.ts";
-import {
-  describeNeeded,
-  findObstacle,
-  type ReplaceStoreOptions,
-  readRows,
-  storedReplicasOf,
-} from "./replace-store.ts";
+import { readRows, type StoredReplica } from "./replace-store.ts";
 
-export interface ReplacementCheckOptions extends ReplaceStoreOptions {
-  readonly engine: KeyValueEngine;
-  readonly multiRaft: MultiRaft;
-  readonly images: ImageExchange;
-  readonly signal: AbortSignal;
+export interface ReplacementCheckOptions {
+  /** It is undefined if the store cannot be opened. */
+  readonly engine: KeyValueEngine | undefined;
+  readonly signal: AbortSignal | undefined;
+  isAlive(nodeId: number): boolean;
+  /** Returns another node that has just read a whole image for a replica, if there is one. */
+  findSource(replica: StoredReplica): Promise<number | undefined>;
 }
 
 /**
- * Finds out whether a running node can replace its damaged store without losing anything. It reads
- * the store once, and has another node read each replica that is unreadable here.
+ * Finds out whether a node can replace its damaged store without losing anything. It reads the
+ * store, and has another node read each replica that is unreadable here.
  */
 export class ReplacementCheck {
   readonly #parts: ReplacementCheckOptions;
-  readonly #isReadable = new Map<number, boolean>();
+  readonly #readable = new Set<number>();
   /** By unreadable group, the node that has read it and has been alive since. */
   readonly #sources = new Map<number, number>();
 
@@ -35,22 +29,24 @@ export class ReplacementCheck {
     return [...this.#sources.keys()];
   }
 
-  /** Returns why the store must stay, or `undefined` if it may be replaced now. */
-  async findObstacle(): Promise<string | undefined> {
-    const { options, engine, multiRaft, images, signal } = this.#parts;
-    const obstacle = findObstacle(this.#parts);
-    if (obstacle !== undefined) return obstacle;
-    for (const stored of storedReplicasOf(multiRaft.store, this.#parts)) {
-      const { group, keys, isOnlyCopy } = stored;
-      signal.throwIfAborted();
-      const isReadable = this.#isReadable.get(group) ?? (await readRows(engine, keys, { signal }));
-      this.#isReadable.set(group, isReadable);
+  /**
+   * Returns a replica that neither this node nor another can read, or `undefined` if the store may
+   * be replaced now. The next call reads that replica again, since its error may pass.
+   */
+  async findNeeded(replicas: readonly StoredReplica[]): Promise<StoredReplica | undefined> {
+    const { engine, signal, isAlive, findSource } = this.#parts;
+    for (const replica of replicas) {
+      const { group, keys, isOnlyCopy } = replica;
+      signal?.throwIfAborted();
       const known = this.#sources.get(group);
-      if (isReadable || (known !== undefined && multiRaft.isAlive(known))) continue;
+      if (this.#readable.has(group) || (known !== undefined && isAlive(known))) continue;
       this.#sources.delete(group);
-      const replica = isOnlyCopy ? undefined : multiRaft.replica(group);
-      const source = replica && (await images.findSource(replica));
-      if (source === undefined) return describeNeeded(stored, options);
+      if (engine !== undefined && (await readRows(engine, keys, { signal }))) {
+        this.#readable.add(group);
+        continue;
+      }
+      const source = isOnlyCopy ? undefined : await findSource(replica);
+      if (source === undefined) return replica;
       this.#sources.set(group, source);
     }
     return undefined;

@@ -2,7 +2,7 @@ import { dirname, join } from "node:path";
 import { sleep } from "#async/sleep";
 import { ClusterError } from "#base/cluster-error";
 import { errorMessage } from "#base/error-message";
-import { isCorruption, type KeyValueEngine } from "#engine";
+import { isDiskFull, isStoreFailure, type KeyValueEngine, watchReads } from "#engine";
 import { createMessage } from "#raft";
 import type { IncomingSnapshot, NodeTransport, SnapshotTransport } from "#transport";
 import type { ClusterOptions, EngineFactory } from "../cluster-options.ts";
@@ -17,15 +17,20 @@ import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { ImageExchange, NO_REPLICA } from "./image-exchange.ts";
 import { type LostReplica, type RepairRecord, RepairRecordFile } from "./repair-record.ts";
 import {
+  canOpenEmptyStore,
+  describeNeeded,
   findObstacle,
   finishSwap,
+  isReadable,
   noteSwapBack,
   REPLACEMENTS_PERIOD_MS,
   type ReplaceStoreOptions,
+  storedReplicasOf,
   writeNewStore,
 } from "./replace-store.ts";
 import { ReplacementCheck } from "./replacement-check.ts";
 import { RestartTurns, sharesPartition } from "./restart-turns.ts";
+import { awaitSources, type UnusableStore } from "./unusable-store.ts";
 
 /** The parts of a node that exist once its log is open. */
 export interface RepairedNode {
@@ -47,7 +52,7 @@ const KEPT_MS = 7 * 24 * 3_600_000;
 const EXPIRY_CHECK_MS = 3_600_000;
 
 /**
- * Repairs a node whose store has reported corruption; the folder's README has the steps. It costs
+ * Repairs a node whose store has failed; the folder's README has the steps. It costs
  * nothing, and writes nothing, before the first damage.
  */
 export class StoreRepair {
@@ -65,6 +70,7 @@ export class StoreRepair {
   /** The first error by which the store in use has shown its damage. */
   #damage: string | undefined;
   #isRestarting = false;
+  /** True once this start has begun to replace the store, unless it had to give that up. */
   #hasReplaced = false;
   /** The error of a start that had to keep a store on which the node cannot run. */
   #deadEnd: ClusterError | undefined;
@@ -75,51 +81,94 @@ export class StoreRepair {
     this.#file = new RepairRecordFile(directory);
   }
 
-  /** True if the store in use has reported corruption. The node should then lead nothing. */
+  /** True if the store in use has failed. The node should then lead nothing. */
   get isDamaged(): boolean {
     return this.#damage !== undefined;
   }
 
   /**
    * Opens the store, after replacing it if it is damaged and that loses nothing.
+   * @param connect is called only if the node has to ask its peers first
    * @throws ClusterError `STORE_CORRUPTED` if it can be neither opened nor replaced
    */
-  async openEngine(factory: EngineFactory, format: () => number): Promise<KeyValueEngine> {
+  async openEngine(
+    factory: EngineFactory,
+    format: () => number,
+    connect: UnusableStore["connect"],
+  ): Promise<KeyValueEngine> {
     const [options, directory, file] = [this.#options, this.#directory, this.#file];
-    const { repair, conditions } = options;
-    const open = (path: string) =>
-      factory(path, { onDamage: (error) => this.#noteDamage(error), format });
-    if (repair === undefined) return open(directory.enginePath);
+    const { repair } = options;
+    const onDamage = (error: Error) => this.#noteDamage(error);
+    if (repair === undefined) return factory(directory.enginePath, { onDamage, format });
+    const open = async (path: string) =>
+      watchReads(await factory(path, { onDamage, format }), onDamage);
     const parts = { options, repair, directory, file, open };
     finishSwap(parts);
     await noteSwapBack(parts);
-    let engine = await open(directory.enginePath).catch((error: unknown) => {
-      if (!isCorruption(error) || !directory.identity.isProvisioned) throw error;
-      file.update({ damage: errorMessage(error), mayLose: "all" });
+    let { damage } = file.record;
+    let engine = await open(directory.enginePath).catch(async (error: unknown) => {
+      const mayBeDamage = directory.identity.isProvisioned && !isDiskFull(error);
+      if (!mayBeDamage || !(await canOpenEmptyStore(parts))) throw error;
+      damage = errorMessage(error);
       return undefined;
     });
-    const { damage, mayLose } = file.record;
-    let obstacle: string | undefined;
-    if (damage !== null) {
-      // What other nodes could send a moment ago may be gone by any later start.
-      if (mayLose.length > 0) file.update({ mayLose: [] });
-      conditions?.report("STORE_REBUILDING", { detail: `copying what is readable (${damage})` });
-      obstacle = findObstacle(parts) ?? (await writeNewStore(parts, engine, mayLose));
-      this.#hasReplaced = obstacle === undefined;
-    }
-    if (this.#hasReplaced) {
-      finishSwap(parts);
-      engine = await open(directory.enginePath);
-    } else if (damage !== null) {
-      conditions?.clear("STORE_REBUILDING");
-      this.#markDamaged(damage, obstacle);
-      const text = `The store in "${directory.enginePath}" is damaged, and was left as it is`;
-      if (mayLose === "all")
-        this.#deadEnd = new ClusterError("STORE_CORRUPTED", `${text}: ${obstacle} (${damage})`);
+    try {
+      if (damage !== null) engine = await this.#replace(parts, { engine, connect }, damage);
+    } catch (error) {
+      await engine?.close().catch(() => undefined);
+      throw error;
     }
     if (engine === undefined) throw this.#deadEnd;
     this.#store = { ...parts, engine };
     return engine;
+  }
+
+  /** Returns the store to run on: a new one if that loses nothing, and otherwise the old one. */
+  async #replace(
+    parts: ReplaceStoreOptions,
+    { engine, connect }: Omit<UnusableStore, "onWaiting">,
+    damage: string,
+  ): Promise<KeyValueEngine | undefined> {
+    const { options, directory, file } = parts;
+    const { conditions } = options;
+    const { mayLose } = file.record;
+    // What other nodes could send a moment ago may be gone by any later start.
+    if (mayLose.length > 0) file.update({ mayLose: [] });
+    const isUsable = engine !== undefined && mayLose !== "all";
+    const keep = (obstacle: string, isDeadEnd: boolean) => {
+      this.#markDamaged(damage, obstacle);
+      if (isDeadEnd) this.#deadEnd = deadEndError(directory, damage, obstacle);
+      return engine;
+    };
+    const obstacle = findObstacle(parts);
+    if (obstacle !== undefined) {
+      if (!isUsable || !(await isReadable(parts, engine))) return keep(obstacle, !isUsable);
+      // The error has passed, so the node does not need the new store that it cannot have.
+      file.update({ damage: null });
+      return engine;
+    }
+    const onWaiting = (reason: string) =>
+      conditions?.report("STORE_DAMAGED", { detail: `${reason} (${damage})` });
+    const answer = isUsable
+      ? { covered: mayLose }
+      : await awaitSources(parts, { engine, connect, onWaiting });
+    if ("obstacle" in answer) return keep(answer.obstacle, true);
+    conditions?.clear("STORE_DAMAGED");
+    if ("opened" in answer) {
+      file.update({ damage: null });
+      return answer.opened;
+    }
+    file.update({ damage });
+    conditions?.report("STORE_REBUILDING", { detail: `copying what is readable (${damage})` });
+    this.#hasReplaced = true;
+    const needed = await writeNewStore(parts, engine, answer.covered);
+    if (needed !== undefined) {
+      this.#hasReplaced = false;
+      conditions?.clear("STORE_REBUILDING");
+      return keep(needed, engine === undefined);
+    }
+    finishSwap(parts);
+    return parts.open(directory.enginePath);
   }
 
   /**
@@ -127,7 +176,7 @@ export class StoreRepair {
    * or the node ends so that its next start repairs the store.
    */
   explain(error: unknown): unknown {
-    if (!this.isDamaged || !isCorruption(error)) return error;
+    if (!this.isDamaged || !isStoreFailure(error)) return error;
     if (this.#deadEnd === undefined) this.#options.onFatal(error as Error);
     return this.#deadEnd ?? error;
   }
@@ -215,7 +264,7 @@ export class StoreRepair {
 
   /** Returns true, and releases the data directory, if a start after this error would repair. */
   #prepareRestart(error: unknown): boolean {
-    const isUnusable = !this.#isRestarting && this.#deadEnd === undefined && isCorruption(error);
+    const isUnusable = !this.#isRestarting && this.#deadEnd === undefined && isStoreFailure(error);
     if (isUnusable) this.#isRestarting = this.#record("all");
     if (this.#isRestarting) this.#directory.close();
     return this.#isRestarting;
@@ -236,21 +285,41 @@ export class StoreRepair {
   #startRepair(): void {
     const [store, node, { signal }] = [this.#store, this.#node, this.#closing];
     if (store === undefined || node === undefined) return;
-    this.#checking = this.#keepChecking(new ReplacementCheck({ ...store, ...node, signal }), node);
+    const { multiRaft, images } = node;
+    const check = new ReplacementCheck({
+      engine: store.engine,
+      signal,
+      isAlive: (nodeId) => multiRaft.isAlive(nodeId),
+      async findSource({ group }) {
+        const replica = multiRaft.replica(group);
+        return replica && (await images.findSource(replica));
+      },
+    });
+    this.#checking = this.#keepChecking(check, store, multiRaft);
     this.#inBackground(this.#checking);
     this.#inBackground(this.#standDown(node));
   }
 
   /** Keeps `#mayLose` current, and reports why the store must stay. */
-  async #keepChecking(check: ReplacementCheck, { multiRaft }: RepairedNode): Promise<void> {
+  async #keepChecking(
+    check: ReplacementCheck,
+    store: ReplaceStoreOptions,
+    multiRaft: MultiRaft,
+  ): Promise<void> {
     const { scheduler, isStarting } = this.#options;
     const { signal } = this.#closing;
+    const look = async () => {
+      const obstacle = findObstacle(store);
+      if (obstacle !== undefined) return obstacle;
+      const needed = await check.findNeeded(storedReplicasOf(multiRaft.store, store));
+      return needed && describeNeeded(needed, this.#options);
+    };
     for (let i = 0; i < START_CHECKS_MAX && isStarting?.(); i++) {
       await sleep(scheduler, CHECK_MS, signal);
     }
     for (let pauseMs = CHECK_MS; !signal.aborted; await sleep(scheduler, pauseMs, signal)) {
       if (!sharesPartition(multiRaft)) continue;
-      const obstacle = await check.findObstacle().catch(errorMessage);
+      const obstacle = await look().catch(errorMessage);
       if (signal.aborted) return;
       this.#mayLose = obstacle === undefined ? check.coveredGroups : undefined;
       this.#reportDamage(obstacle);
@@ -327,6 +396,14 @@ export class StoreRepair {
       if (!this.#closing.signal.aborted) this.#options.onFatal(error as Error);
     });
   }
+}
+
+function deadEndError({ enginePath }: DataDirectory, damage: string, obstacle: string) {
+  return new ClusterError(
+    "STORE_CORRUPTED",
+    `The store in "${enginePath}" has failed (${damage}), and was left as it is. Remove that ` +
+      `cause if you can. Otherwise: ${obstacle}`,
+  );
 }
 
 /**

@@ -4,6 +4,7 @@ import { scratchFolderOf } from "#backup/restore/scratch-folder";
 import { errorMessage } from "#base/error-message";
 import { type Cluster, type ClusterOptions, type StoreRepairOptions, startCluster } from "#cluster";
 import { formatAllows } from "#core/records/formats";
+import { isDiskFull, StoreFailure } from "#engine";
 import { wholePartitionRange } from "#runtime/partition-store/index";
 import { logObserver, raftMetrics } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
@@ -30,8 +31,6 @@ export type ClusterParts = Pick<
 
 /** The delay between attempts to open a store on a full disk. */
 const SPACE_RETRY_MS = 2_000;
-/** Matches the errors for a full disk, from both the operating system and the store. */
-const NO_SPACE = /ENOSPC|EDQUOT|No space left on device|Disk quota exceeded/;
 
 /**
  * Starts this node's part of the cluster. Waits until there is a cluster to join, and until the
@@ -49,7 +48,7 @@ export async function joinCluster(options: NodeOptions, parts: ClusterParts): Pr
     try {
       return await openCluster(options, { ...parts, onTransport });
     } catch (error) {
-      const isFull = NO_SPACE.test(String(error)) && !hasTransport;
+      const isFull = isDiskFull(error) && !hasTransport;
       if (!isFull || signal?.aborted) throw error;
       conditions.report("STORAGE_FULL");
       await sleep(world.scheduler, SPACE_RETRY_MS, signal);
@@ -84,7 +83,7 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
       return world.openEngine(directory, {
         onDamage,
         mayCompress: () => formatAllows(format(), "compression"),
-        onFailure: parts.onFatal,
+        onFailure: (error) => parts.onFatal(new StoreFailure(error)),
         onReclaimOutcome: (error) => {
           if (error === undefined) conditions.clear("SPACE_NOT_RECLAIMED");
           else conditions.report("SPACE_NOT_RECLAIMED", { detail: errorMessage(error) });

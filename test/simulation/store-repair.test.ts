@@ -126,6 +126,63 @@ describe("a node with a damaged store", () => {
     await trial.callAll(trial.servers[1]);
   });
 
+  test("replaces nothing while no node can open its store, and goes on once they can", async () => {
+    const trial = await AccountCluster.start(3);
+    const { servers, world } = trial;
+
+    for (const server of servers) strike(server, "unopenable");
+    await world.runFor(REPAIR_MS);
+    expect(servers.map(codesOf)).toEqual(Array(3).fill(["STORE_DAMAGED"]));
+    for (const { storage } of servers) storage.isUnopenable = false;
+    await world.runUntil(() => servers.every(({ host }) => host), REPAIR_MS, "all starts");
+
+    expect(servers.map(({ otherStores }) => otherStores.size)).toEqual([0, 0, 0]);
+    await trial.callAll(servers[0]);
+  });
+
+  test("is repaired after reads have failed for a while on all nodes", async () => {
+    const trial = await AccountCluster.start(3);
+    for (const server of trial.servers) strikeUnusedRows(server);
+    await trial.world.runFor(3_000);
+
+    for (const { storage } of trial.servers) storage.damage = [];
+
+    await untilRepaired(trial, ...trial.servers);
+    await trial.callAll(trial.servers[0]);
+  });
+
+  test.each(["itself", "another node"])(
+    "lets the next leader answer a lookup through %s",
+    async (via) => {
+      const trial = await AccountCluster.start(3, { partitionCount: 1 });
+      const victim = leaderOf(trial.servers, 0) as SimServer;
+      const asked = trial.servers.find((each) => (each === victim) === (via === "itself"));
+      // Without space, the node does not restart under its caller.
+      victim.storeSpace = { usedBytes: 1, freeBytes: 0 };
+      victim.storage.damage.push(wholePartitionRange(0));
+
+      const path = "/restate/invocation/Account/k0/add/unknown/output";
+      const answer = (asked as SimServer).ask({ port: "ingress", method: "GET", path });
+
+      expect((await trial.world.settle(answer, REPAIR_MS))?.status).toBe(404);
+      expect(codesOf(victim)).toContain("STORE_DAMAGED");
+    },
+  );
+
+  test("stops only its replica if a read of the leader's own work fails", async () => {
+    const trial = await AccountCluster.start(3, { partitionCount: 1 });
+    const victim = trial.servers.find((each) => each !== leaderOf(trial.servers, 0)) as SimServer;
+    victim.storeSpace = { usedBytes: 1, freeBytes: 0 };
+    const [start, end] = [tablePrefix(0, TABLES.timer), tablePrefix(0, TABLES.timer + 1)];
+    victim.storage.damage.push({ start, end });
+
+    leaderOf(trial.servers, 0)?.host?.processor(0)?.log.transferLeadership(victim.nodeId);
+    await trial.world.runFor(3_000);
+
+    expect([victim.restarts, victim.cluster?.groups()[1]?.isStopped]).toEqual([0, true]);
+    await trial.callAll(victim);
+  });
+
   test("survives a crash at any moment of its repair", async () => {
     const trial = await AccountCluster.start(3);
     const [victim, other] = trial.servers;

@@ -4,6 +4,7 @@ import { hasCode } from "#core/errors/index";
 import type { InvocationId, ScheduleProblem } from "#core/model/index";
 import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
+import { isStoreFailure } from "#engine";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import {
   type CacheBudgets,
@@ -479,7 +480,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
         return reply;
       } catch (error) {
         this.#metrics.onRequest(partitionId, requestOutcomeOfError(error));
-        if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
+        if (!hasCode(error, "PARTITION_NOT_LEADER") && !isStoreFailure(error)) throw error;
         isRepeated = true;
       }
     }
@@ -534,7 +535,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   }
 
   #leaderServices(): LeaderServices {
-    const { logger, peers, invoker } = this.#options;
+    const { peers, invoker } = this.#options;
     return {
       ...this.#options,
       nodeId: peers.nodeId,
@@ -563,11 +564,17 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       onQuarantined: (partitionId) => this.#rebuild(partitionId),
       onDigestVerdict: (partitionId, verdict, index) =>
         this.#takeVerdict({ partitionId, index, verdict }),
-      onLeaderFailed: (partitionId, error) => {
-        logger.error("Partition leader failed", { partition: partitionId, error });
-        this.#options.onFatal(error instanceof Error ? error : new Error(String(error)));
-      },
+      onLeaderFailed: (partitionId, error) => this.#failLeader(partitionId, error),
     };
+  }
+
+  /** After a failed read, another replica can lead while the node repairs its store in its turn. */
+  #failLeader(partitionId: number, error: unknown): void {
+    const { logger, onFatal } = this.#options;
+    logger.error("Partition leader failed", { partition: partitionId, error });
+    if (isStoreFailure(error) && this.#services.replicaNodes(partitionId).length > 1) {
+      this.#processors.get(partitionId)?.log.fail(error);
+    } else onFatal(error instanceof Error ? error : new Error(String(error)));
   }
 
   #noteLeadership(partitionId: number): void {

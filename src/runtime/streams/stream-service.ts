@@ -19,6 +19,7 @@ import {
 import { formatAllows } from "#core/records/formats";
 import type { ChunkPage, StreamReadMode } from "#core/state-machine/streams/read-page";
 import { needsTtlRefresh } from "#core/state-machine/streams/stream-rows";
+import { isStoreFailure } from "#engine";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
   readStream,
@@ -202,7 +203,7 @@ export class StreamService {
       const page = await readStream(replica.store, read, { clock, scheduler, signal });
       if (page.kind === "page" && (page.chunks.length > 0 || page.isAtEnd)) return page;
     } catch (error) {
-      if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
+      if (!hasCode(error, "PARTITION_NOT_LEADER") && !isStoreFailure(error)) throw error;
     }
     // Ask the leader. The local replica may be stale, disconnected or gone, so it cannot confirm
     // that there is nothing to read.

@@ -3,6 +3,7 @@ import { errorMessage } from "#base/error-message";
 import type { Codec } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
+import { isStoreFailure } from "#engine";
 import type { WaitingCaller } from "../caller.ts";
 import { requestAbortedError } from "../leadership/refusals.ts";
 import type { PartitionProcessor } from "../processor.ts";
@@ -184,7 +185,8 @@ export class LeaderRoute {
     try {
       return await task.runHere(processor);
     } catch (error) {
-      if (hasCode(error, "PARTITION_NOT_LEADER")) return LOST;
+      // A node whose read has failed hands over, so the next leader answers.
+      if (hasCode(error, "PARTITION_NOT_LEADER") || isStoreFailure(error)) return LOST;
       throw error;
     }
   }

@@ -4,6 +4,7 @@ import type { NodeCalls } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { type DecryptedContentCaches, deriveInvocationId } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
+import { isStoreFailure } from "#engine";
 import type { AdmissionControl } from "../admission.ts";
 import type { WaitingCaller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
@@ -203,10 +204,11 @@ export class PartitionRpcService {
       .then(() => (processor.isLeader ? respond(processor) : this.#notLeader(processor)));
   }
 
-  /** Encodes a refusal or the loss of leadership, and rethrows any other error. */
+  /** Encodes a refusal or the loss of leadership, which follows a failed read. Rethrows others. */
   #responseOfError(error: unknown, processor: PartitionProcessor): Uint8Array {
     if (isLeaderRefusal(error)) return encodeLeaderRefusal(error);
-    if (error instanceof ServerError) return this.#notLeader(processor, true);
+    if (error instanceof ServerError || isStoreFailure(error))
+      return this.#notLeader(processor, true);
     throw error;
   }
 

@@ -4,7 +4,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { isCorruption, type KeyValueEngine, openRocksDbEngine, WriteBatch } from "#engine";
+import { type KeyValueEngine, openRocksDbEngine, WriteBatch, watchReads } from "#engine";
 
 const KEY = Uint8Array.of(1);
 const ALL = { start: Uint8Array.of(0), end: Uint8Array.of(9) };
@@ -46,7 +46,8 @@ test.each<[string, RegExp, (engine: KeyValueEngine) => Promise<unknown>]>([
 ])("%s reports a flipped bit", async (_, name, meet) => {
   const reported: Error[] = [];
   const folder = await damagedStore(name, 4_000, name.test("blob") ? 50_000 : 9_000);
-  const engine = await openRocksDbEngine(folder, { onDamage: (error) => reported.push(error) });
+  const onDamage = (error: Error) => reported.push(error);
+  const engine = watchReads(await openRocksDbEngine(folder, { onDamage }), onDamage);
 
   await expect(meet(engine)).rejects.toThrow();
 
@@ -62,7 +63,7 @@ test("a write that a damaged file blocks names the damage", async () => {
   // A flush may be the first to fail, and only a write ends the engine.
   for (let i = 0; i < 200 && failures.length === 0; i++) await put(engine, KEY, 10).catch(String);
 
-  expect(failures).toEqual([expect.stringMatching(/is damaged.*checksum mismatch/)]);
+  expect(failures).toEqual([expect.stringMatching(/takes no more writes.*checksum mismatch/)]);
   expect(failures.join()).not.toContain("space");
   await engine.close();
 });
@@ -71,13 +72,6 @@ test.each([
   [/sst$/, -5],
   [/^MANIFEST/, 20],
   [/^CURRENT/, 2],
-])("a store that cannot be opened counts as damaged: %s", async (name, at) => {
-  await expect(openRocksDbEngine(await damagedStore(name, at))).rejects.toSatisfy(isCorruption);
-});
-
-test.each([
-  "While open a file: /data/000009.sst: Too many open files  The file /data/MANIFEST-5 may be corrupted.",
-  "While appending to file: /corrupt/000009.log: Input/output error",
-])("no damage is: %s", (message) => {
-  expect(isCorruption(new Error(message))).toBe(false);
+])("a store with a damaged index does not open: %s", async (name, at) => {
+  await expect(openRocksDbEngine(await damagedStore(name, at))).rejects.toThrow();
 });

@@ -21,6 +21,9 @@ async function play(attempts: Attempt[]) {
     isLeader: true,
     leaderNode: 1,
     appendedBytesSinceCompaction: () => 0,
+    fail(error: unknown) {
+      throw error;
+    },
     propose: (data: Uint8Array) => {
       index++;
       void group.applyBatch([{ index, term: 1, data }], index);

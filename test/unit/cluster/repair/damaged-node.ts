@@ -2,7 +2,13 @@
 // its replicas and peers are in the test's hands. Every replica has the id of its node.
 import { vi } from "vitest";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { type KeyRange, type KeyValueSnapshot, MemoryEngine, WriteBatch } from "#engine";
+import {
+  type KeyRange,
+  type KeyValueSnapshot,
+  MemoryEngine,
+  StoreFailure,
+  WriteBatch,
+} from "#engine";
 import type { ConfState, Message } from "#raft";
 import type { NodeTransport } from "#transport";
 import type { ClusterOptions, StoreRepairOptions } from "../../../../cluster/cluster-options.ts";
@@ -15,7 +21,7 @@ import { stub } from "../../stub.ts";
 import { surroundings } from "../fakes.ts";
 
 export const DAY_MS = 86_400_000;
-export const DAMAGE = new Error("bad block");
+export const DAMAGE: Error = new StoreFailure("bad block");
 export const TRIO: ConfState = {
   voters: [1, 2, 3],
   votersOutgoing: [],
@@ -73,9 +79,10 @@ export function fakePeers() {
   };
   const transport = stub<NodeTransport>({
     ...peers,
+    peers: () => [],
     register: services.set.bind(services),
     call: async ({ nodeId }: { nodeId: number }, payload: Uint8Array) =>
-      encodeJson(await peers.answer(nodeId, decodeJson(payload))),
+      encodeJson(await peers.answer(nodeId, payload.length > 0 ? decodeJson(payload) : undefined)),
   });
   return { peers, transport };
 }
@@ -152,7 +159,7 @@ export async function damagedNode(confState = TRIO) {
   const texts = new Map<string, string>();
   const directory = stub<DataDirectory>({
     enginePath: "db",
-    identity: { isProvisioned: true },
+    identity: { nodeId: 1, isProvisioned: true },
     readText: (name: string) => texts.get(name),
     writeText: vi.fn((name: string, text: string) => texts.set(name, text)),
     close: vi.fn(),

@@ -86,8 +86,7 @@ describe("the stored replicas", () => {
 });
 
 describe("a new store", () => {
-  const write = (mayLose: number[] | "all") =>
-    node.world.settle(writeNewStore(node, node.engine, mayLose));
+  const write = (mayLose: number[]) => node.world.settle(writeNewStore(node, node.engine, mayLose));
 
   test.each([
     { unreadable: [], mayLose: [], kept: [0, 1, 255] },
@@ -111,9 +110,9 @@ describe("a new store", () => {
     });
   });
 
-  test.each<[number[], number[] | "all", string]>([
+  test.each<[number[], number[], string]>([
     [[1, 2, 3], [2], "no other node can send partition 0 yet"],
-    [[1], "all", "partition 0 has no other replica, so restore a backup"],
+    [[1], [0, 1, 2], "partition 0 has no other replica, so restore a backup"],
   ])("is given up if the voters are %j, and %j may be lost", async (voters, mayLose, reason) => {
     node = await damagedNode({ ...TRIO, voters });
     node.engine.unreadable = [0, 1];
@@ -196,10 +195,10 @@ describe("a read of rows", () => {
 
   test("takes no abort or other error for damage, and releases its snapshot", async () => {
     const signal = AbortSignal.abort(new Error("closing"));
-    Object.assign(node.engine, { unreadable: [1], failure: new Error("Too many open files") });
+    Object.assign(node.engine, { unreadable: [1], failure: new Error("The store is closed") });
 
     await expect(readRows(node.engine, keys, { signal })).rejects.toThrow("closing");
-    await expect(readRows(node.engine, keys, {})).rejects.toThrow("Too many open files");
+    await expect(readRows(node.engine, keys, {})).rejects.toThrow("The store is closed");
     expect(node.engine.events).toEqual(["release", "release"]);
   });
 });

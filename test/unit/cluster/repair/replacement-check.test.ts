@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
+import { storedReplicasOf } from "../../../../cluster/repair/replace-store.ts";
 import { ReplacementCheck } from "../../../../cluster/repair/replacement-check.ts";
-import { stub } from "../../stub.ts";
 import { damagedNode, TRIO } from "./damaged-node.ts";
 
 async function start(confState = TRIO) {
@@ -9,11 +9,15 @@ async function start(confState = TRIO) {
   const findSource = vi.fn().mockResolvedValueOnce(2);
   const closing = new AbortController();
   const check = new ReplacementCheck({
-    ...node,
-    images: stub({ findSource }),
+    engine: node.engine,
+    isAlive: node.peers.isAlive,
+    findSource,
     signal: closing.signal,
   });
-  const look = async () => [await check.findObstacle(), check.coveredGroups];
+  const look = async () => [
+    (await check.findNeeded(storedReplicasOf(node.store, node)))?.group,
+    check.coveredGroups,
+  ];
   return { ...node, closing, look };
 }
 
@@ -22,23 +26,30 @@ test("the store is read once, and a group is covered while its source lives", as
 
   expect(await look()).toEqual([undefined, [2]]);
   expect(await look()).toEqual([undefined, [2]]);
-  peers.down = [2];
-  expect(await look()).toEqual(["no other node can send partition 1 yet", []]);
   expect(engine.events).toEqual(["release", "release", "release"]);
+  peers.down = [2];
+  expect(await look()).toEqual([2, []]);
 });
 
 test("no other node covers an only copy", async () => {
   const { look } = await start({ ...TRIO, voters: [1] });
 
-  expect(await look()).toEqual(["partition 1 has no other replica, so restore a backup", []]);
+  expect(await look()).toEqual([2, []]);
 });
 
-test("a node reads nothing if it lacks space or closes", async () => {
-  const { look, space, closing, engine } = await start();
+test("a node reads nothing if it closes", async () => {
+  const { look, closing, engine } = await start();
 
   closing.abort(new Error("closing"));
   await expect(look()).rejects.toThrow("closing");
-  space.freeBytes = 0;
-  expect(await look()).toEqual(["its repair needs 5 MB more free space", []]);
   expect(engine.events).toEqual([]);
+});
+
+test("a group whose error has passed needs no other node", async () => {
+  const { look, engine } = await start({ ...TRIO, voters: [1] });
+  await look();
+
+  engine.unreadable = [];
+
+  expect(await look()).toEqual([undefined, []]);
 });

@@ -1,6 +1,7 @@
 // Method: the steps of `cluster/repair/README.md` on one node, in virtual time.
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { sleep } from "#async/sleep";
+import type { KeyValueEngine } from "#engine";
 import type { EngineFactory } from "../../../../cluster/cluster-options.ts";
 import type { RepairRecord } from "../../../../cluster/repair/repair-record.ts";
 import { StoreRepair } from "../../../../cluster/repair/store-repair.ts";
@@ -8,7 +9,7 @@ import { stub } from "../../stub.ts";
 import { countLeftTimers } from "../fakes.ts";
 import { DAMAGE, DAY_MS, type DamagedNode, damagedNode, TRIO } from "./damaged-node.ts";
 
-const OTHER = new Error("Too many open files");
+const OTHER = new Error("Not an error of the store");
 const HOUR_MS = 3_600_000;
 const lostOf = (...groups: number[]) => groups.map((group) => ({ group, replicaId: 1 }));
 let node: DamagedNode;
@@ -18,12 +19,15 @@ beforeEach(async () => {
 });
 
 /** Opens the store after an earlier process has left `record`. */
-async function open(record?: Partial<RepairRecord>, openError?: Error) {
+async function open(record?: Partial<RepairRecord>, opens: EngineFactory = node.open) {
   if (record !== undefined) node.file.update(record);
   const repair = new StoreRepair(node.options, node.directory);
-  const factory = vi.fn<EngineFactory>(node.open);
-  if (openError !== undefined) factory.mockRejectedValueOnce(openError);
-  const engine = await node.world.settle(repair.openEngine(factory, () => 7));
+  const factory = vi.fn<EngineFactory>(opens);
+  const connect = async () => node.transport;
+  const engine = await node.world.settle(
+    repair.openEngine(factory, () => 7, connect),
+    HOUR_MS,
+  );
   repair.answerPeers(node.transport);
   const handOver = vi.fn(async () => undefined);
   const replicas = [1, 5].map((nodeId) => ({ nodeId, replicaId: nodeId }));
@@ -31,6 +35,30 @@ async function open(record?: Partial<RepairRecord>, openError?: Error) {
   const attach = () => repair.attach({ ...node, handOver, documents: stub({ placement }) });
   const damage = (error = DAMAGE) => factory.mock.lastCall?.[1].onDamage(error);
   return { repair, engine, handOver, attach, damage };
+}
+
+/** Returns a factory that cannot open the node's first store while `isBroken`. */
+function failingWith(error: Error, isBroken = () => true): EngineFactory {
+  return async (path) => {
+    const store = await node.open(path);
+    if (store === node.engine && isBroken()) throw error;
+    return store;
+  };
+}
+
+/** Lets the peers report a replica of these partitions, and read each image that is asked for. */
+function letPeersHold(...partitionIds: number[]): void {
+  node.peers.answer.mockImplementation(async (nodeId) => ({
+    nodeId,
+    replicas: partitionIds.map((partitionId) => ({ partitionId, replicaId: 10 * nodeId })),
+  }));
+}
+
+/** Returns the folder that gets an engine's flushes. */
+async function folderOf(engine: KeyValueEngine) {
+  for (const { events } of node.folders.values()) events.length = 0;
+  await engine.flush();
+  return [...node.folders].find(([, { events }]) => events.length > 0)?.[0];
 }
 
 async function start(record?: Partial<RepairRecord>) {
@@ -64,7 +92,7 @@ describe("a start", () => {
     await node.open("db.new");
     const { repair, engine } = await start();
 
-    expect(engine).toBe(node.engine);
+    expect(node.folders.get(`${await folderOf(engine)}`)).toBe(node.engine);
     expect([repair.isDamaged, await phase(), [...node.folders.keys()]]).toEqual([
       false,
       "idle",
@@ -87,8 +115,8 @@ describe("a start", () => {
     Object.assign(node.options, { isStarting: () => isStarting });
     const { repair, engine, attach } = await open({ damage: "bad block", mayLose: [1] });
 
-    expect(engine).not.toBe(node.engine);
-    expect(engine).toBe(node.folders.get("db"));
+    expect(node.folders.get("db")).not.toBe(node.engine);
+    expect(await folderOf(engine)).toBe("db");
     expect(node.stored()).toMatchObject({ damage: null, mayLose: [], isSwapping: false, lost: [] });
     expect(node.reported).toEqual({
       STORE_REBUILDING: [{ detail: "copying what is readable (bad block)" }],
@@ -100,30 +128,86 @@ describe("a start", () => {
     expect(node.reported).toEqual({ STORE_REPAIRED: [expect.anything()] });
   });
 
-  test("loses all groups of a store that it cannot open", async () => {
-    await open(undefined, DAMAGE);
+  test.each([
+    ["open", () => open(undefined, failingWith(DAMAGE)), [0, 1, 2]],
+    ["run on", () => open({ damage: "bad block", mayLose: "all" }), [2]],
+  ])("keeps a store that it cannot %s until a peer has read each group", async (_, run, lost) => {
+    node.engine.unreadable = [1];
+    letPeersHold(0);
+    let meanwhile: unknown;
+    node.world.after(600_000, () => {
+      meanwhile = [node.reported["STORE_DAMAGED"], ...node.folders.keys()];
+      letPeersHold(0, 1);
+    });
 
+    await run();
+
+    const detail = "no other node can send partition 1 yet (bad block)";
+    expect(meanwhile).toEqual([[{ detail }], "db"]);
+    const trial = { group: 2, replicaId: 20, indexMin: 1, isTrial: true };
+    expect(node.peers.answer).toHaveBeenLastCalledWith(2, trial);
+    expect(node.reported).toEqual({ STORE_REBUILDING: [expect.anything()] });
     expect(node.stored()).toMatchObject({
-      lost: lostOf(0, 1, 2),
+      lost: lostOf(...lost),
       replacements: [{ cause: "bad block" }],
     });
   });
 
+  test("goes on with a store that opens while it waits for its peers", async () => {
+    node.peers.down = [2, 3];
+    const endMs = node.world.nowMs + 60_000;
+
+    const { repair } = await open(
+      undefined,
+      failingWith(DAMAGE, () => node.world.nowMs < endMs),
+    );
+
+    expect([repair.isDamaged, node.reported, ...node.folders.keys()]).toEqual([false, {}, "db"]);
+  });
+
+  test("closes the store if it is stopped while it waits for its peers", async () => {
+    const stop = new AbortController();
+    Object.assign(node.options, { signal: stop.signal });
+    node.peers.down = [2, 3];
+    node.engine.unreadable = [1];
+    node.world.after(5_000, () => stop.abort(OTHER));
+
+    await expect(open({ damage: "bad block", mayLose: "all" })).rejects.toBe(OTHER);
+    expect(node.engine.events.at(-1)).toBe("close");
+  });
+
   test.each([
-    [OTHER, true],
+    [new Error("No space left on device"), true],
     [DAMAGE, false],
   ])("fails with %s if its being provisioned is %s", async (error, isProvisioned) => {
     Object.assign(node.directory.identity, { isProvisioned });
 
-    await expect(open(undefined, error)).rejects.toBe(error);
+    await expect(open(undefined, failingWith(error))).rejects.toBe(error);
+  });
+
+  test("blames no file if an empty store does not open either", async () => {
+    await expect(open(undefined, () => Promise.reject(OTHER))).rejects.toBe(OTHER);
+    expect(node.directory.writeText).not.toHaveBeenCalled();
   });
 
   test("says why it can neither open nor replace the store", async () => {
     node.space.freeBytes = 0;
 
-    await expect(open(undefined, DAMAGE)).rejects.toThrow(
-      '"db" is damaged, and was left as it is: its repair needs 5 MB more free space (bad block)',
+    await expect(open(undefined, failingWith(DAMAGE))).rejects.toThrow(
+      /"db" has failed \(bad block\), and was left as it is.*needs 5 MB more free space/,
     );
+  });
+
+  test.each([
+    [[], null],
+    [[1], "bad block"],
+  ])("without space, and with %j unreadable, keeps the damage %s", async (unreadable, damage) => {
+    node.space.freeBytes = 0;
+    node.engine.unreadable = unreadable;
+
+    const { repair } = await open({ damage: "bad block" });
+
+    expect([node.stored().damage, repair.isDamaged]).toEqual([damage, damage !== null]);
   });
 
   test("keeps a store that was renamed back, until another node has read its group", async () => {
@@ -131,7 +215,7 @@ describe("a start", () => {
     const replacements = [{ atMs: 5, cause: "bad block", folder: "db.damaged-5" }];
     const { engine, attach } = await open({ lost: lostOf(2), replacements });
 
-    expect(engine).toBe(node.engine);
+    expect(node.folders.get(`${await folderOf(engine)}`)).toBe(node.engine);
     expect(node.reported).toEqual({
       STORE_DAMAGED: [{ detail: "no other node can send partition 1 yet (bad block)" }],
     });
@@ -139,7 +223,7 @@ describe("a start", () => {
     expect(await restartsWithin(1_000)).toBe(true);
   });
 
-  test("that fails on damage ends the node, and the next one may lose any group", async () => {
+  test("that fails on damage ends the node, and the next one asks the peers", async () => {
     node.engine.unreadable = [1];
     const { repair } = await open({ damage: "bad block" });
 
@@ -198,7 +282,10 @@ describe("a node that meets damage", () => {
     [
       "its check fails",
       "idle",
-      () => Object.assign(node.engine, { unreadable: [1], failure: OTHER }),
+      () =>
+        vi.spyOn(node.repair, "spaceOf").mockImplementation(() => {
+          throw OTHER;
+        }),
     ],
     [
       "it has no cluster",

@@ -1,0 +1,148 @@
+// Method: three real nodes hold 24 large states, and one loses files of its store. The handlers
+// get one attempt, so a failed read that is charged to a call kills it.
+import { execFileSync } from "node:child_process";
+import { createHash, randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { chmodSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import process from "node:process";
+import { createEndpointHandler, type ObjectContext, object } from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
+import { runBuilt } from "#fixtures/run-built";
+import { findFreePorts } from "../../../fixtures/free-ports.ts";
+import { NodeProcess } from "../../../fixtures/node-process.ts";
+
+const LOOK_MS = 500;
+const IS_LINUX = process.platform === "linux";
+const CONTENTS = Array.from({ length: 24 }, () => randomBytes(24_000).toString("base64"));
+const digestOf = (text: string) => createHash("sha1").update(text).digest("hex");
+
+const box = object({
+  name: "Box",
+  options: { journalRetention: 0, retryPolicy: { maxAttempts: 1, onMaxAttempts: "kill" } },
+  handlers: {
+    put: async (context: ObjectContext, content: string) => context.set("content", content),
+    get: async (context: ObjectContext) => digestOf(`${await context.get<string>("content")}`),
+  },
+});
+const worker = createServer(createEndpointHandler({ services: [box], logger: () => undefined }));
+const folder = mkdtempSync(join(tmpdir(), "stet-failed-reads-"));
+const nodes: NodeProcess[] = [];
+const nodeAt = (position: number) => nodes[position] as NodeProcess;
+
+async function post(url: string, json: unknown): Promise<string> {
+  const headers = { "content-type": "application/json" };
+  const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(json) });
+  return `${response.status} ${await response.text()}`;
+}
+
+/** Repeats a command until it succeeds, and prints what is expected. */
+function untilDone(words: string, expected = /(?:)/) {
+  const env = { STET_ADDRESS: nodes.map(({ node }) => node).join(",") };
+  return eventually(async () => {
+    const { exitCode, stdout, stderr } = await runBuilt(words.split(" "), { env });
+    expect(exitCode, stdout + stderr).toBe(0);
+    expect(stdout + stderr).toMatch(expected);
+  }, LOOK_MS);
+}
+
+function filesOf({ dataFolder }: NodeProcess, ending: RegExp): readonly string[] {
+  const names = readdirSync(join(dataFolder, "db")).filter((name) => ending.test(name));
+  expect(names).not.toEqual([]);
+  return names.map((name) => join(dataFolder, "db", name));
+}
+
+/** Restarts a node, which then has all values in files and none in memory, and lets it lead. */
+async function leadFromFiles(node: NodeProcess): Promise<void> {
+  await node.end();
+  node.spawn();
+  await node.whenReady();
+  await untilDone("cluster health");
+  for (const id of [0, 1]) {
+    await untilDone(`partitions leadership pin ${id} --node ${node.name}`, /which leads it/);
+  }
+}
+
+async function expectAllAnswers({ ingress }: NodeProcess): Promise<void> {
+  const answers = await Promise.all(CONTENTS.map((_, key) => post(`${ingress}/Box/${key}/get`, 0)));
+  expect.soft(answers).toEqual(CONTENTS.map((text) => `200 "${digestOf(text)}"`));
+}
+
+async function untilRepaired(cause: string): Promise<void> {
+  await untilDone("cluster health", new RegExp(`has repaired a damaged store.*${cause}`));
+  await untilDone("partitions verify");
+}
+
+beforeAll(async () => {
+  const [library, source] = [join(folder, "bad.so"), join(import.meta.dirname, "bad-sectors.c")];
+  if (IS_LINUX) execFileSync("cc", ["-shared", "-fPIC", "-o", library, source]);
+  const ports = await findFreePorts(9);
+  const seeds = [2, 5, 8].map((at) => `http://127.0.0.1:${ports[at]}`);
+  for (const at of [0, 1, 2]) {
+    const node = await NodeProcess.start({
+      name: `n${at + 1}`,
+      folder,
+      ports: ports.slice(3 * at, 3 * at + 3),
+      settings: { AUTO_PROVISION: "false", METADATA_CLIENT__ADDRESSES: JSON.stringify(seeds) },
+      wrap: (command) => (IS_LINUX ? ["env", `LD_PRELOAD=${library}`, ...command] : command),
+      startsUnready: true,
+    });
+    nodes.push(node);
+  }
+  for (const node of nodes) await node.whenSaid("awaiting-provisioning");
+  await untilDone("cluster provision -n 3 -r 2 --yes");
+  for (const node of nodes) await node.whenReady();
+  await untilDone("partitions verify --json", /("count": 3.*){3}/s);
+  await once(worker.listen(0, "127.0.0.1"), "listening");
+  const { admin, ingress } = nodeAt(0);
+  const uri = `http://127.0.0.1:${(worker.address() as AddressInfo).port}`;
+  expect(await post(`${admin}/deployments`, { uri })).toMatch(/^201/);
+  await Promise.all(CONTENTS.map((text, key) => post(`${ingress}/Box/${key}/put`, text)));
+  await untilDone("partitions verify");
+});
+
+afterAll(async () => {
+  for (const node of nodes) await node.dispose();
+  worker.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+test("all keys answer, and a leader repairs itself, when its large values are missing", async () => {
+  await leadFromFiles(nodeAt(1));
+
+  for (const file of filesOf(nodeAt(1), /\.blob$/)) rmSync(file);
+
+  await expectAllAnswers(nodeAt(0));
+  await untilRepaired("blob: No such file");
+});
+
+test.runIf(IS_LINUX)("all keys answer, and a leader repairs itself, on bad sectors", async () => {
+  await leadFromFiles(nodeAt(2));
+
+  for (const file of filesOf(nodeAt(2), /\.(blob|sst)$/)) chmodSync(file, 0o1644);
+
+  await expectAllAnswers(nodeAt(0));
+  await untilRepaired("Input/output error");
+});
+
+test("a node without a table file keeps its store at a cold start, until a peer is back", async () => {
+  const victim = nodeAt(1);
+  await Promise.all(nodes.map((node) => node.end("SIGKILL")));
+  for (const file of filesOf(victim, /\.sst$/)) rmSync(file);
+  const storesOf = () => readdirSync(victim.dataFolder).filter((name) => name.startsWith("db"));
+  const before = storesOf();
+
+  victim.spawn();
+  await victim.whenSaid("no other node can send");
+  expect(storesOf()).toEqual(before);
+  expect(await (await fetch(`${victim.node}/health`)).text()).toContain("STORE_DAMAGED");
+  for (const at of [0, 2]) nodeAt(at).spawn();
+
+  await untilRepaired("sst: No such file");
+  await victim.whenReady();
+  await expectAllAnswers(victim);
+});
