@@ -111,7 +111,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("all keys answer, and a leader repairs itself, when its large values are missing", async () => {
+test("all keys answer, and a leader repairs itself, when blob files are missing", async () => {
   await leadFromFiles(nodeAt(1));
 
   for (const file of filesOf(nodeAt(1), /\.blob$/)) rmSync(file);
@@ -129,7 +129,7 @@ test.runIf(IS_LINUX)("all keys answer, and a leader repairs itself, on bad secto
   await untilRepaired("Input/output error");
 });
 
-test("a node without a table file keeps its store at a cold start, until a peer is back", async () => {
+test("a cold start without a table file keeps the store until a peer is back", async () => {
   const victim = nodeAt(1);
   await Promise.all(nodes.map((node) => node.end("SIGKILL")));
   for (const file of filesOf(victim, /\.sst$/)) rmSync(file);

@@ -6,6 +6,8 @@ const KEY = Uint8Array.of(1);
 const ALL = { start: KEY, end: Uint8Array.of(9) };
 const ERROR = new Error("a reason that nobody has listed");
 
+const firstOf = (rows: AsyncIterable<unknown>) => rows[Symbol.asyncIterator]().next();
+
 function failingStore() {
   const [fail, end, onFailure] = [() => Promise.reject(ERROR), async () => undefined, vi.fn()];
   const iterate = () => ({ [Symbol.asyncIterator]: () => ({ next: fail }) });
@@ -18,7 +20,7 @@ describe.each<[string, (reader: KeyValueReader) => Promise<unknown>]>([
   ["get", (reader) => reader.get(KEY)],
   ["getMany", (reader) => reader.getMany([KEY])],
   ["scan", (reader) => reader.scan(ALL)],
-  ["iterate", (reader) => Array.fromAsync(reader.iterate(ALL))],
+  ["iterate", (reader) => firstOf(reader.iterate(ALL))],
 ])("a failed %s", (_, read) => {
   test.each(["engine", "snapshot"] as const)("of the %s is reported once", async (name) => {
     const store = failingStore();
@@ -50,5 +52,5 @@ test("an error of the code that iterates ends the iteration, and is no damage", 
   };
 
   await expect(consume()).rejects.toBe(ERROR);
-  expect([await Array.fromAsync(rows), onFailure.mock.calls]).toEqual([[], []]);
+  expect([await firstOf(rows), onFailure.mock.calls]).toEqual([{ done: true }, []]);
 });
