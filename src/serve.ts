@@ -12,6 +12,7 @@ import { delayAlignedToSecondMs } from "#base/next-second";
 import type { ServerArguments } from "#cli/program";
 import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
+import { findOwnName, refuseRunningOwner } from "#node/own-name";
 import { findProtectionError, protectionOptionsOf } from "#node/ports/open-ports";
 import { autoNodeCount, readMachineSize } from "#node/supervisor/auto-threads";
 import { runSupervisor, runsSeveralNodes } from "#node/supervisor/machine";
@@ -325,6 +326,7 @@ async function load(
     flags: request.flags,
     environment: process.env,
     hostName: hostname(),
+    findNodeName: (baseFolder) => request.machinePart?.machine ?? nameIn(baseFolder, request),
     autoThreads: autoNodeCount(machineSize),
     memoryBytes: machineSize.memoryBytes,
     production: request.production,
@@ -333,14 +335,28 @@ async function load(
   };
   try {
     const hasPresets = companion === undefined && formerPresetPrecedencesOf(process.env).length > 0;
-    if (!hasPresets) return loadConfiguration(sources);
-    const { loadWithFormerLocation } = await import("#node/former-location");
-    return loadWithFormerLocation(sources);
+    const loaded = hasPresets
+      ? (await import("#node/former-location")).loadWithFormerLocation(sources)
+      : loadConfiguration(sources);
+    const isStart = request.machinePart === undefined && !request.dumpConfiguration;
+    if (isStart && loaded.hasFoundName) await refuseRunningOwner(loaded.configuration.node);
+    return loaded;
   } catch (error) {
     if (!(error instanceof ConfigurationError || error instanceof ClusterError)) throw error;
     const problems = error instanceof ClusterError ? [error.message] : error.problems;
     for (const problem of problems) process.stderr.write(`[${error.code}] ${problem}\n`);
     return undefined;
+  }
+}
+
+/** Names a node without `node-name`. A dump opens no data, so it only warns if that fails. */
+function nameIn(baseFolder: string, request: ServerArguments): string {
+  try {
+    return findOwnName(baseFolder, hostname());
+  } catch (error) {
+    if (!request.dumpConfiguration || !(error instanceof ClusterError)) throw error;
+    process.stderr.write(`${error.message}\n`);
+    return hostname();
   }
 }
 

@@ -146,7 +146,7 @@ function locked(directory: string, pid: number | undefined): ClusterError {
   return new ClusterError(
     "DATA_DIRECTORY_LOCKED",
     `The data directory "${directory}" is in use by ${holder}. Stop that process first, or give ` +
-      "this node a directory of its own",
+      "this node a directory of its own, with node-name or base-dir",
     { details: { directory, pid } },
   );
 }

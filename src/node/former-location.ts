@@ -44,7 +44,7 @@ const FIRST_WITH_PRESETS = 5;
 export function loadWithFormerLocation(sources: ConfigurationSources): LocatedConfiguration {
   const loaded = loadConfiguration(sources);
   const wanted = loaded.configuration.node;
-  const location = findFormerLocation(wanted, candidatesOf(sources));
+  const location = findFormerLocation(wanted, sources);
   if (location === undefined) return loaded;
   const [settings, given] = [settingsOf(location), settingsOf(wanted)];
   const differences = Object.entries(settings)
@@ -69,11 +69,11 @@ function candidatesOf(sources: ConfigurationSources): readonly DataLocation[] {
 
 function findFormerLocation(
   wanted: DataLocation,
-  candidates: readonly DataLocation[],
+  sources: ConfigurationSources,
 ): DataLocation | undefined {
   const present = dataAt(wanted);
   if (present?.isRecent === true) return undefined;
-  for (const location of candidates) {
+  for (const location of candidatesOf(sources)) {
     const former = dataAt(location);
     if (former === undefined || former.isRecent) continue;
     if (present === undefined) return location;

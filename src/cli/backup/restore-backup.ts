@@ -109,17 +109,20 @@ function refuseData(folder: string, { folderName }: StetConfiguration["node"]): 
   const names = existsSync(folder) ? readdirSync(folder) : [];
   const found = names.find((name) => !harmless.includes(name));
   if (found === undefined) return;
+  const advice = names.every((name) => harmless.includes(name) || name.endsWith(".access"))
+    ? 'To use those certificates, set node-name to the name before ".access". Or move them away'
+    : "Name an empty folder with --base-dir, or move away what is in this one";
   throw new OperatorError(
     "DATA_DIRECTORY_MISMATCH",
     `The folder "${folder}" is not empty (it has "${found}"), and a restore overwrites nothing`,
-    { advice: "Name an empty folder with --base-dir, or move away what is in this one" },
+    { advice },
   );
 }
 
 function describePlan(
   { options }: CommandRun<RestoreOptions>,
   plan: Plan,
-  { defaultReplication }: StetConfiguration["node"],
+  { defaultReplication = { nodeCopies: 1, zoneCopies: 1 } }: StetConfiguration["node"],
 ): string {
   const warning = defaultReplication.nodeCopies === 1 ? ONE_COPY : "";
   const replication = `Replication: ${formatReplication(defaultReplication)}${warning}`;

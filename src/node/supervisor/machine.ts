@@ -87,7 +87,8 @@ class Machine {
     const withData = leaving.filter((index) => existsSync(workerFolderOf(node, index)));
     const indexes = [...numbersBetween(0, wanted), ...withData];
     logger.info("Starting a node per core", { nodes: indexes.length });
-    const workers = indexes.map((index) => ({ index, count: indexes.length, ...ports }));
+    const machine = node.nodeName;
+    const workers = indexes.map((index) => ({ index, count: indexes.length, machine, ...ports }));
     const ready = workers.map(() => Promise.withResolvers<void>());
     const exitCodes = workers.map((worker, at) =>
       this.#supervise(worker, () => ready[at]?.resolve()),

@@ -12,6 +12,8 @@ export interface WorkerAssignment {
   readonly index: number;
   /** The number of nodes that the machine starts. */
   readonly count: number;
+  /** The name of the first node, so that a node without `node-name` need not find it again. */
+  readonly machine?: string;
   /** The ingress port, which all nodes of the machine share. */
   readonly ingressPort: number;
   /** The port for streams, if configured. The nodes share it too. */

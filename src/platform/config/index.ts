@@ -11,6 +11,7 @@ export type { FeatureConfiguration, StetConfiguration } from "./configuration.ts
 export { ConfigurationError } from "./configuration-error.ts";
 export { dumpConfiguration } from "./dump.ts";
 export { fileMayExist } from "./has-file.ts";
+export { encodeFolderName } from "./leaf.ts";
 export type { ListenerConfiguration } from "./listener.ts";
 export type { ConfigurationSources, LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";

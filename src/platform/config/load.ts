@@ -46,6 +46,8 @@ export interface ConfigurationSources extends ConfigurationContext {
   readonly autoThreads?: number;
   /** The memory of the machine or container, to which defaults shrink. Unlimited if absent. */
   readonly memoryBytes?: number;
+  /** Returns the name of a node without `node-name`, in place of the host name. */
+  findNodeName?(baseFolder: string): string;
   /** Reads the configuration file, as raw bytes or as text. Called at most once. */
   readFile(path: string): Uint8Array | string;
 }
@@ -66,6 +68,8 @@ export interface LoadedConfiguration {
   readonly notices: readonly ConfigurationNotice[];
   /** Keys that were set, but ignored because of `omits`. */
   readonly omitted: readonly string[];
+  /** True if the node's name is neither set nor the host name, but that of its data. */
+  readonly hasFoundName: boolean;
 }
 
 /**
@@ -100,7 +104,10 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   if (sorted.problems.length > 0 || parsed.data === undefined) {
     throw new ConfigurationError(sorted.problems);
   }
-  const values = inheritSettings(parsed.data, { ...sources, production });
+  const name = parsed.data["node-name"] ?? sources.findNodeName?.(parsed.data["base-dir"]);
+  const hasFoundName = name !== parsed.data["node-name"] && name !== sources.hostName;
+  const named = { ...parsed.data, "node-name": name };
+  const values = inheritSettings(named, { ...sources, production });
   const lacking = [...findTlsProblems(values)].map(([key, message]) =>
     describe({ path: key.split("."), message }, sorted.used),
   );
@@ -108,6 +115,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const notices = [
     ...file.notices,
     ...sorted.notices,
+    ...(hasFoundName ? [noticeOfFoundName(values)] : []),
     ...noticesOfFiles(sources),
     ...[inFile, variables].flatMap((layer) => noticesOfSpellings(layer, sorted.used)),
     ...noticesOfClampedValues(parsed.data),
@@ -117,13 +125,18 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesWithoutEffect(sorted.unread, values, sources),
   ];
   const configuration = toConfiguration(values, sources.autoThreads, sources.memoryBytes);
-  return { configuration, values, notices, omitted };
+  return { configuration, values, notices, omitted, hasFoundName };
 }
 
 function findFile({ configFile, environment, formerRank }: ConfigurationSources) {
   const given = environment["STET_CONFIG"] ?? environment["RESTATE_CONFIG"];
   const preset = environment[`${PRESET_PREFIX}CONFIG`];
   return configFile ?? (formerRank === undefined ? (given ?? preset) : (preset ?? given));
+}
+
+function noticeOfFoundName({ "node-name": name }: FileValues): ConfigurationNotice {
+  const message = `node-name is not set: the node continues as "${name}", the only one in base-dir`;
+  return { level: "info", key: "node-name", message };
 }
 
 function noticesOfFiles({ configFile, environment }: ConfigurationSources): ConfigurationNotice[] {
