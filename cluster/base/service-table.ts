@@ -118,6 +118,7 @@ const FOR_TOOLS = {
  */
 const FOR_MEMBERS = {
   "cluster.report": readOperation("cluster", "Tell how this node and its replicas are"),
+  "cluster.replica-size": readOperation("cluster", "Estimate the size of this node's replicas"),
   "cluster.transfer-leader": changeOperation(
     "cluster",
     "Hand over a partition that this node leads",

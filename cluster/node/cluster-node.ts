@@ -29,6 +29,7 @@ import { findNode, type NodeRecord, type NodesDocument } from "../membership/nod
 import type { Metadata } from "../metadata/metadata.ts";
 import type { PartitionLog } from "../multiraft/partition-log.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
+import { handleReplicaSize, REPLICA_SIZE_SERVICE } from "../operators/copy-estimate.ts";
 import { enableNewestFormat, isOnlyNode } from "../operators/format-upgrade.ts";
 import { OperatorServices } from "../operators/operator-services.ts";
 import { RECOVER_ALONE_SERVICE, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
@@ -341,6 +342,9 @@ export class ClusterNode implements Cluster {
   #addServices(machinery: NodeComponents): void {
     const { multiRaft, controller } = machinery;
     this.transport.register(NODE_REPORT_SERVICE, async () => encodeNodeReport(this.report()));
+    this.transport.register(REPLICA_SIZE_SERVICE, () =>
+      handleReplicaSize(this.#foundation.engine, this.replicaStatus()),
+    );
     this.transport.register(TRANSFER_LEADER_SERVICE, async (payload) =>
       handleLeaderTransfer(multiRaft, payload),
     );

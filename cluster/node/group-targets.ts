@@ -1,9 +1,14 @@
 import { machineOf } from "../membership/machines.ts";
-import { mayVoteOnMetadata, type NodeRecord } from "../membership/nodes-document.ts";
+import {
+  mayHoldReplicas,
+  mayVoteOnMetadata,
+  type NodeRecord,
+} from "../membership/nodes-document.ts";
 import { planMetadataMembers } from "../metadata/plan-voters.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import type { ClusterDocuments } from "../placement/cluster-documents.ts";
 import { voterSpreadOf } from "../placement/failure-domains.ts";
+import { findNeededReplicas } from "../placement/needed-replicas.ts";
 import { findPlacement } from "../placement/placement-table.ts";
 import type { TargetMembership } from "../placement/raft-group-controller.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
@@ -44,6 +49,25 @@ export function targetMembershipVersion(
   return group === METADATA_GROUP || placement === undefined
     ? undefined
     : String(placement.version);
+}
+
+/** False while a partition's group would lose a voter that the partition cannot spare. */
+export function maySpareLeaving(
+  { nodes: document, placement }: ClusterDocuments,
+  { group, confState }: ReplicaStatus,
+  liveness: NodeLiveness,
+): boolean {
+  const partition = placement && findPlacement(placement, group - 1);
+  if (document === undefined || placement === undefined || partition === undefined) return false;
+  const nodes = document.nodes.map((record) => ({
+    nodeId: record.nodeId,
+    zone: record.location,
+    machine: machineOf(record),
+    isEligible: mayHoldReplicas(record),
+    isAlive: liveness.isAlive(record.nodeId),
+    isGone: liveness.isGone(record),
+  }));
+  return findNeededReplicas(partition, confState.voters, placement.replication, nodes).length === 0;
 }
 
 function metadataTarget(

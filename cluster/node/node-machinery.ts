@@ -25,7 +25,7 @@ import { RaftGroupController, type TargetMembership } from "../placement/raft-gr
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { ReplicaManager } from "../placement/replica-manager.ts";
 import type { StoreRepair } from "../repair/store-repair.ts";
-import { targetMembershipOf, targetMembershipVersion } from "./group-targets.ts";
+import { maySpareLeaving, targetMembershipOf, targetMembershipVersion } from "./group-targets.ts";
 import { deferToNextLoopTurn } from "./runtime.ts";
 import { placementSettingsOf, raftLimits } from "./timing.ts";
 
@@ -175,8 +175,12 @@ export class NodeComponents {
       },
       versionOf: (group) => targetMembershipVersion(this.documents, group),
       isAlive: liveness.isAlive,
-      mayShrink: (group, change) =>
-        group === METADATA_GROUP || (options.mayShrink?.(group - 1, change) ?? true),
+      mayShrink: (group, change) => {
+        if (group === METADATA_GROUP) return true;
+        const status = this.multiRaft.replica(group)?.status();
+        if (!status || !maySpareLeaving(this.documents, status, liveness)) return false;
+        return options.mayShrink?.(group - 1, change) ?? true;
+      },
       mayLead: async (group, nodeId) => {
         const [report] = await requestNodeReports(transport, [nodeId]);
         return report !== undefined && replicaCanLead(report, group - 1);

@@ -28,6 +28,7 @@ import {
   replicationWarning,
   voterCountFor,
 } from "../placement/replication.ts";
+import { estimateBytesToCopy } from "./copy-estimate.ts";
 import type { OperatorServiceOptions } from "./operator-services.ts";
 import type {
   ChangedConfigReply,
@@ -116,6 +117,15 @@ export class PartitionOperatorService {
       `Calls are confirmed once ${quorum} replicas have them: a replication of ${nodeCopies} ` +
       `needs ${2 * nodeCopies - 1} ${hosts}`
     );
+  }
+
+  /** Estimates the bytes of the copies that these partitions lack. */
+  async bytesToCopy(partitions: readonly PartitionReply[]): Promise<number | undefined> {
+    if (!partitions.some(({ isUnderReplicated }) => isUnderReplicated)) return undefined;
+    const { metadata, calls } = this.#options.cluster;
+    const { replication } = await readPartitionTable(metadata);
+    const voterCount = voterCountFor(replication, oneNodePerMachine(this.#eligible()).length);
+    return estimateBytesToCopy(partitions, voterCount, calls);
   }
 
   /** Puts a partition on given nodes, or stops and resumes its automatic placement. */

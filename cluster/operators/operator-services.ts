@@ -145,6 +145,7 @@ export class OperatorServices {
     const { cluster, clusterName, describeProgram } = this.#options;
     const reports = await requestLiveNodeReports(cluster);
     const metadataLeader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
+    const partitions = await this.#partitions.rows(reports);
     return {
       clusterName,
       clusterFingerprint: cluster.membership.clusterFingerprint.toString(),
@@ -159,7 +160,8 @@ export class OperatorServices {
         voters: metadataLeader.voters,
         learners: metadataLeader.learners,
       },
-      partitions: await this.#partitions.rows(reports),
+      partitions,
+      bytesToCopy: await this.#partitions.bytesToCopy(partitions),
       smallQuorum: await this.#partitions.describeSmallQuorum(),
       format: cluster.format,
       ...(await describeProgram?.()),

@@ -158,6 +158,8 @@ export interface StatusReply {
   readonly partitions: readonly PartitionReply[];
   /** A warning, set if a commit quorum has fewer nodes than the configured number of copies. */
   readonly smallQuorum?: string | undefined;
+  /** The estimated size of the copies that partitions lack. Missing if it is zero or unknown. */
+  readonly bytesToCopy?: number | undefined;
   /**
    * The storage format in which the nodes write. Missing from versions that write only
    * `BASELINE_FORMAT_VERSION`.

@@ -1,5 +1,6 @@
 import { isSameSet } from "#base/same-set";
 import { crowdingOf, isSpreadEnough } from "./failure-domains.ts";
+import { findNeededReplicas } from "./needed-replicas.ts";
 import {
   chooseNodes,
   machineCount,
@@ -112,6 +113,7 @@ class Planner {
       if (group === undefined) continue;
       const pruned = this.#prune(partition, group);
       if (!pruned.isPlacementFrozen && this.#voterCount > 0) this.#improve(pruned, group);
+      this.#keepNeeded(this.#changed.get(pruned.partitionId) ?? pruned, group);
     }
     if (this.#changed.size === 0) this.#spread();
     if (this.#changed.size === 0) this.#fillEvenly();
@@ -182,6 +184,24 @@ class Planner {
     if (!this.#hasLiveMajority(turned.replicas.map(({ nodeId }) => nodeId))) return false;
     this.#changed.set(partition.partitionId, turned);
     return true;
+  }
+
+  /** Takes back the leaving replicas that the partition cannot spare. */
+  #keepNeeded(partition: PartitionPlacement, group: ObservedGroup): void {
+    const { table, nodes } = this.#input;
+    const needed = findNeededReplicas(partition, group.voters, table.replication, nodes);
+    if (needed.length === 0 || !group.isKnown) return;
+    const replicas = [...partition.replicas, ...needed];
+    if (!this.#hasLiveMajority(replicas.map(({ nodeId }) => nodeId))) return;
+    const leaving = partition.leaving.filter((replica) => !needed.includes(replica));
+    this.#changed.set(partition.partitionId, { ...partition, replicas, leaving });
+  }
+
+  /** True if a replica may move for a better spread. A partition first gets all its replicas. */
+  #mayMove(partition: PartitionPlacement): boolean {
+    const group = this.#input.groups.get(partition.partitionId);
+    if (group === undefined || partition.isPlacementFrozen) return false;
+    return partition.replicas.length >= this.#voterCount && isPlacementSettled(partition, group);
   }
 
   #hasLiveMajority(nodeIds: readonly number[]): boolean {
@@ -268,13 +288,12 @@ class Planner {
    * balancing never raises it.
    */
   #spread(): void {
-    const { table, groups } = this.#input;
+    const { table } = this.#input;
     const living = this.#eligible.filter(({ isAlive }) => isAlive);
     for (const partition of table.partitions) {
       const nodeIds = partition.replicas.map(({ nodeId }) => nodeId);
       if (isSpreadEnough(table.replication, this.#zonesOf(nodeIds))) continue;
-      const group = groups.get(partition.partitionId);
-      if (!group || partition.isPlacementFrozen || !isPlacementSettled(partition, group)) continue;
+      if (!this.#mayMove(partition)) continue;
       const moves = nodeIds.flatMap((from) => {
         const others = nodeIds.filter((nodeId) => nodeId !== from);
         const machines = new Set(this.#known(others).map(({ machine }) => machine));
@@ -329,10 +348,7 @@ class Planner {
   #movable(from: PlacementNode, to: PlacementNode): PartitionPlacement | undefined {
     const { table, groups } = this.#input;
     const fitting = table.partitions.filter((partition) => {
-      const group = groups.get(partition.partitionId);
-      if (group === undefined || partition.isPlacementFrozen) return false;
-      if (this.#changed.has(partition.partitionId) || !isPlacementSettled(partition, group))
-        return false;
+      if (this.#changed.has(partition.partitionId) || !this.#mayMove(partition)) return false;
       const nodeIds = partition.replicas.map(({ nodeId }) => nodeId);
       if (!nodeIds.includes(from.nodeId) || nodeIds.includes(to.nodeId)) return false;
       const others = nodeIds.filter((nodeId) => nodeId !== from.nodeId);

@@ -18,6 +18,7 @@ export interface ClusterProblems {
   readonly weaknesses: readonly ClusterProblem[];
 }
 
+const MIB = 1024 * 1024;
 const LEADERLESS = CONDITION_KINDS.PARTITION_WITHOUT_LEADER;
 
 /**
@@ -25,7 +26,7 @@ const LEADERLESS = CONDITION_KINDS.PARTITION_WITHOUT_LEADER;
  * report.
  */
 export function findProblems(status: StatusReply): ClusterProblems {
-  const { nodes, partitions, metadata } = status;
+  const { nodes, partitions, metadata, bytesToCopy } = status;
   const outages: ClusterProblem[] = [];
   const { action } = LEADERLESS;
   const leaderless = partitions.filter(({ leaderNode }) => leaderNode === undefined);
@@ -43,7 +44,8 @@ export function findProblems(status: StatusReply): ClusterProblems {
   }
   const weaknesses: ClusterProblem[] = [];
   if (thin.length > 0) {
-    weaknesses.push({ message: `${nameOf(thin)}: not all replicas are there and up` });
+    const rest = bytesToCopy ? `; about ${Math.ceil(bytesToCopy / MIB)} MiB still to copy` : "";
+    weaknesses.push({ message: `${nameOf(thin)}: not all replicas are there and up${rest}` });
   }
   return { outages, weaknesses: [...weaknesses, ...problemsOfNodes(nodes)] };
 }
