@@ -209,8 +209,8 @@ export interface ClusterOptions {
   readonly machine?: string | undefined;
   /** Number of partitions of a new cluster; default 12. Ignored once the cluster exists. */
   readonly partitionCount?: number;
-  /** Replication of a new cluster; ignored once the cluster exists. */
-  readonly defaultReplication?: Replication;
+  /** Replication of a new cluster only. The default is 2 from three machines on, else 1. */
+  readonly defaultReplication?: Replication | undefined;
   /**
    * Last resort after a majority of the metadata group is permanently lost: this node continues as
    * the group's only member, and `lostNodes` are given up. Set it for a single start of the node

@@ -23,7 +23,7 @@ import type { ProvisionedSettings } from "../membership/nodes-document.ts";
 import type { NodeRegistration } from "../membership/register-node.ts";
 import { isUnknownHostName, resolveNodeAddresses } from "../membership/shared-name.ts";
 import type { ProvisionReply } from "../operators/replies.ts";
-import { replicationWarning, SINGLE_COPY } from "../placement/replication.ts";
+import { type Replication, replicationWarning, SINGLE_COPY } from "../placement/replication.ts";
 import { discardStagedRestore, type StagedRestore, throwIfStartAborted } from "./cluster-seed.ts";
 import type { ExistingClusterDetector } from "./cluster-signs.ts";
 
@@ -63,6 +63,9 @@ const FIRST_NODE_ID = 1;
  */
 const PARTITION_COUNT = 12;
 const PARTITION_COUNT_MAX = 65_535;
+const TWO_COPIES: Replication = Object.freeze({ nodeCopies: 2, zoneCopies: 1 });
+/** On fewer machines, two copies would make the loss of any one stop all calls. */
+const MACHINES_FOR_TWO_COPIES = 3;
 const DEFAULT_INITIALIZATION_MS = 300_000;
 const ABSENCE_DIVISOR = 5;
 const DEFAULT_NAME_TAKEN_MS = 10_000;
@@ -148,6 +151,7 @@ export class Bootstrap {
         directoryId,
         address: options.advertisedAddress ?? "",
         provisioning: this.#provisioning,
+        isAuxiliary: isAuxiliary(options),
       }),
     });
   }
@@ -186,7 +190,11 @@ export class Bootstrap {
       throw this.#provisioned("since another node created it meanwhile");
     const { clusterFingerprint, nodeId } = member;
     const fingerprint = clusterFingerprint.toString();
-    const reply: ProvisionReply = { settings, nodeId, clusterFingerprint: fingerprint };
+    const reply: ProvisionReply = {
+      settings: provisioned,
+      nodeId,
+      clusterFingerprint: fingerprint,
+    };
     return encodeJson(reply);
   }
 
@@ -284,7 +292,7 @@ export class Bootstrap {
   }
 
   #settings(request: ProvisionRequest): ProvisionedSettings {
-    const settings = settingsOfNewCluster(this.#options, request);
+    const settings = settingsOfNewCluster(this.#options, request, this.#search?.countMachines());
     if (this.#seed === undefined) return settings;
     const { partitionCount } = this.#seed;
     if ((request.partitionCount ?? partitionCount) !== partitionCount) {
@@ -311,6 +319,13 @@ export class Bootstrap {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const nodeId = forceNodeId ?? FIRST_NODE_ID;
     logger.info("Creating a cluster", { clusterName, nodeId, ...provisioned });
+    const named = this.#request?.nodeCopies ?? this.#options.defaultReplication;
+    if (named === undefined && provisioned.nodeCopies > 1) {
+      logger.info(
+        "The cluster gets a replication of 2, since it has three machines or more and " +
+          'default-replication is not set. "stet config set --replication" changes that',
+      );
+    }
     const { nodesBeside } = this.#directory;
     if (nodesBeside.length > 0) {
       const text =
@@ -351,14 +366,16 @@ export class Bootstrap {
 
 /**
  * Returns the settings of a new cluster. The operator's request takes precedence over the
- * configuration.
+ * configuration. If neither names a replication, the number of machines decides.
  * @throws ClusterError `INVALID_REQUEST`
  */
 export function settingsOfNewCluster(
   options: ClusterOptions,
   request: ProvisionRequest,
+  machineCount = otherSeedAddresses(options).length + 1,
 ): ProvisionedSettings {
-  const replication = options.defaultReplication ?? SINGLE_COPY;
+  const isLarge = machineCount >= MACHINES_FOR_TWO_COPIES;
+  const replication = options.defaultReplication ?? (isLarge ? TWO_COPIES : SINGLE_COPY);
   const partitionCount = request.partitionCount ?? options.partitionCount ?? PARTITION_COUNT;
   const nodeCopies = request.nodeCopies ?? replication.nodeCopies;
   const unnamed = request.nodeCopies === undefined ? replication : SINGLE_COPY;
@@ -372,7 +389,8 @@ export function settingsOfNewCluster(
     throw new ClusterError("INVALID_REQUEST", "Replicas are whole numbers from 1 to 16");
   }
   const seedCount = otherSeedAddresses(options).length;
-  const expectedNodes = seedCount === 0 ? 1 : Math.max(seedCount + 1, 2 * nodeCopies - 1);
+  const isAlone = seedCount === 0 && !isLarge;
+  const expectedNodes = isAlone ? 1 : Math.max(seedCount + 1, 2 * nodeCopies - 1);
   const copies = copyCountsOf({ nodeCopies, zoneCopies, regionCopies });
   return { partitionCount, ...copies, expectedNodes };
 }
@@ -383,6 +401,10 @@ export function settingsOfNewCluster(
  */
 export function legacyClusterSettings(partitionCount: number): ProvisionedSettings {
   return { partitionCount, nodeCopies: 1, zoneCopies: 1, expectedNodes: 1 };
+}
+
+function isAuxiliary({ nodeName, machine = nodeName, roles = ALL_ROLES }: ClusterOptions): boolean {
+  return machine !== nodeName || !roles.includes("worker") || !roles.includes("log-server");
 }
 
 function initializationMs({ timing }: ClusterOptions): number {

@@ -10,6 +10,7 @@ import {
   type JoinReply,
 } from "./first-contact.ts";
 import type { FounderElection, ProvisioningMode } from "./founder-choice.ts";
+import { normalizeAddress } from "./neighbour-watch.ts";
 
 export interface ClusterSearchOptions extends ContactNodesOptions {
   readonly seedAddresses: readonly string[];
@@ -101,14 +102,29 @@ export class ClusterSearch {
   #down: ReadonlySet<string> = new Set();
   /** Directory ids of the nodes that a seed address reached in the last round. */
   #reached: ReadonlySet<string> = new Set();
+  /** The seed addresses at which no candidate answered in the last round. */
+  #unanswered: readonly string[];
   #takenSinceMs: number | undefined;
   #loggedAtMs: number;
   #wake: () => void = () => undefined;
 
   constructor(options: ClusterSearchOptions) {
     this.#options = options;
+    this.#unanswered = options.seedAddresses;
     this.#startMs = options.clock.monotonicMs();
     this.#loggedAtMs = this.#startMs;
+  }
+
+  /**
+   * Counts the machines that may hold the replicas of a new cluster: those that this node has heard
+   * of, and one for each other seed, which may start later.
+   */
+  countMachines(): number {
+    const { choice } = this.#options;
+    const known = [choice.self, ...choice.candidates()];
+    const absent = new Set(this.#unanswered.map(normalizeAddress));
+    for (const { address } of known) absent.delete(normalizeAddress(address));
+    return known.filter(({ isAuxiliary }) => isAuxiliary !== true).length + absent.size;
   }
 
   /** Starts the next round immediately, because this node's provisioning mode has changed. */
@@ -167,6 +183,7 @@ export class ClusterSearch {
     this.isAlone = contacts.length === 0;
     const seeds = contacts.filter(({ address }) => this.#seeds.includes(address));
     this.#reached = new Set(seeds.flatMap((contact) => directoryOf(contact) ?? []));
+    this.#unanswered = seeds.filter((seed) => !directoryOf(seed)).map(({ address }) => address);
     for (const contact of contacts) {
       if (contact.kind !== "silent") this.#heardAtMs.set(contact.address, clock.monotonicMs());
       if (contact.kind === "candidate") choice.learn(contact.reply);

@@ -18,6 +18,11 @@ export interface FounderCandidate {
   readonly directoryId: string;
   readonly address: string;
   readonly provisioning: ProvisioningMode;
+  /**
+   * True if the node adds no machine for replicas: it lacks the roles, or it is not the first node
+   * of its machine. Older versions omit this field.
+   */
+  readonly isAuxiliary?: boolean;
 }
 
 /**

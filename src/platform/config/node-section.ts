@@ -54,9 +54,11 @@ export const nodeShape = {
   "node-name": folderNameSetting()
     .optional()
     .describe(
-      "Permanent name of the node, unique in its cluster; the host name when unset. Its data is " +
+      "Permanent name of the node, unique in its cluster. Its data is " +
         "in a folder of this name (characters other than letters, digits, dots, dashes and " +
-        "underscores are encoded), so a renamed node starts as a new one.",
+        "underscores are encoded), so a renamed node starts as a new one. Unset: the host name " +
+        "if that has data in base-dir or no node has, and otherwise the name of the only node " +
+        "that has. If several have, the node does not start.",
     ),
   "force-node-id": nodeId
     .optional()
@@ -112,14 +114,15 @@ export const nodeShape = {
         "change it later, restore a backup with worker.snapshots.restore-partitions.",
     ),
   "default-replication": replication
-    .default({ nodeCopies: 1, zoneCopies: 1 })
+    .optional()
     .describe(
       "How many copies of a record a new cluster syncs to disk before it answers. They are a " +
         "majority of the replicas: 2 means three replicas on three nodes, and survives the loss " +
         "of one node; 3 means five replicas on five nodes, and survives the loss of " +
         'two. Two regions or zones need nodes in three, each with its location; "stet ' +
         'cluster health" says if they are not kept. Change it later with "stet config set ' +
-        '--replication".',
+        '--replication". Unset: 2 if the node that creates the cluster knows of three ' +
+        "machines or more, and otherwise 1.",
     ),
   "initialization-timeout": duration()
     .default(300_000)

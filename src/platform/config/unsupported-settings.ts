@@ -182,7 +182,7 @@ export const UNSUPPORTED_SETTINGS: readonly UnsupportedSettings[] = [
     impact: "weakens",
     keys: "bifrost.replicated-loglet.default-log-replication admin.default-partition-replication",
     successor: "default-replication",
-    risk: "a new cluster keeps only one copy of its data",
+    risk: "a new cluster may keep only one copy of its data",
   },
   {
     impact: "weakens",

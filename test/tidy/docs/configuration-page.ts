@@ -113,7 +113,7 @@ function printKey({ key, accepted, description }: KnownKey): string {
 }
 
 function defaultOf(key: string): string {
-  if (key === "node-name") return "the host name";
+  if (key === "node-name") return "the name of the only data in `base-dir`, or the host name";
   const { port = "node", name = "" } = LISTENER_KEY.exec(key)?.groups ?? {};
   if (port !== "node" && INHERITED_LISTENER_KEYS.some((inherited) => inherited === name)) {
     return `that of \`${name}\``;

@@ -136,3 +136,35 @@ describe("a node at an address that others cannot reach", () => {
     );
   });
 });
+
+test.each<[string, number, Partial<ClusterOptions>, Partial<ClusterOptions>]>([
+  ["three machines", 2, {}, {}],
+  ["three that name 1", 1, { defaultReplication: { nodeCopies: 1, zoneCopies: 1 } }, {}],
+  ["three nodes on two machines", 1, {}, { machine: "n2" }],
+  ["two machines and one without the role worker", 1, {}, { roles: ["log-server"] }],
+  ["two machines and one without the role log-server", 1, {}, { roles: ["worker"] }],
+])("a new cluster of %s has a replication of %i", async (_, nodeCopies, ofAll, ofLast) => {
+  const nodes = harness.add("n1", "n2", "n3");
+
+  await Promise.all(
+    nodes.map((node, at) => node.start({ ...unsaid, ...ofAll, ...(at === 2 && ofLast) })),
+  );
+
+  expect(await nodes[0]?.ask("config.get", {})).toMatchObject({ replication: { nodeCopies } });
+});
+
+test.each([
+  [["b"], {}, 1],
+  [["b", "c"], {}, 2],
+  [["b", "c"], { nodeCopies: 1 }, 1],
+])("beside the absent seeds %j, provisioning with %j gives %i", async (absent, request, copies) => {
+  const [node] = harness.add("a", ...absent) as [TestNode];
+  const conditions = new NotedConditions();
+  const starting = node.start({ autoProvision: false, conditions });
+  await until(() => conditions.details.has("START_WAITS"));
+
+  const reply = await node.ask("cluster.provision", request);
+  await starting;
+
+  expect(reply).toMatchObject({ settings: { nodeCopies: copies } });
+});
