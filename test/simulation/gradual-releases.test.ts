@@ -21,6 +21,18 @@ async function startRelease(release: object = { percent: 50 }, more: readonly Fe
   return { run, id, ask, describe: () => ask<ReleaseReply>(`GET /stet/releases/${id}`) };
 }
 
+/** Returns the id of the call, once its first attempt is over. */
+async function send(run: Run, route: string): Promise<string> {
+  const { text } = await run.settle(
+    run.ask("ingress", `POST /restate/send/${route}`, { json: null }),
+  );
+  await run.settle(run.pause(200));
+  return JSON.parse(text).invocationId;
+}
+
+const kill = (run: Run, id: string) =>
+  run.settle(run.ask("admin", `PATCH /invocations/${id}/kill`));
+
 test("calls and sends stay on the side of their caller, also after a crash of the leader", async () => {
   const { run, describe } = await startRelease();
 
@@ -49,7 +61,7 @@ test.for([
   expect((await describe()).state).toBe("rolled-back");
 });
 
-test("a failing singleton is the reason, although earlier calls are stuck on its side", async () => {
+test("a failing singleton is the reason, although failing calls were killed on its side", async () => {
   let stuckCount = 0;
   let oldCount = 0;
   const earlier: Feature = {
@@ -75,13 +87,33 @@ test("a failing singleton is the reason, although earlier calls are stuck on its
   await expectSidesKept(run, async () => {});
   await untilSecond(50);
   while (stuckCount < 5 || oldCount === 0) {
-    await run.settle(run.ask("ingress", "POST /restate/send/Checkout/earlier", { json: null }));
-    await run.settle(run.pause(50));
+    await kill(run, await send(run, "Checkout/earlier"));
   }
 
   await ENDINGS["a failing singleton"](run, id);
 
   expect((await describe()).history.at(-1)?.reason).toContain("holds up all other calls");
+});
+
+test("a failing singleton that is killed no longer counts against a release", async () => {
+  const broken: Feature = {
+    name: "broken singleton",
+    prepare: (plan) => plan.addHandler("Checkout", "broken", { "stet.singleton": "join" }),
+    handlers: () => ({ "Checkout/broken": async (attempt) => attempt.fail() }),
+  };
+  const { run, id, ask, describe } = await startRelease({ percent: 99, auto_rollback: false }, [
+    broken,
+  ]);
+  await run.settle(run.pause(1_000));
+  const call = await send(run, "Checkout/broken");
+  await run.settle(run.pause(70_000));
+  expect((await describe()).waits_for).toContain("holds up all other calls");
+
+  await kill(run, call);
+  await ask(`PATCH /stet/releases/${id}`, { auto_rollback: true });
+  await run.settle(run.pause(5_000));
+
+  expect((await describe()).state).toBe("running");
 });
 
 test("one bad input to a singleton that the next call replaces ends no release", async () => {

@@ -9,6 +9,7 @@ import {
   type ReleaseCounts,
   releaseNeedsController,
 } from "#runtime/releases/release-controller";
+import { isStillStuck } from "#runtime/releases/still-stuck";
 import type { ReleaseCohort } from "#runtime/releases/tally";
 import { isReleaseRunning, type Release, releaseNameOf } from "#runtime/schema/release";
 import { announceReleaseChange, type ReleaseAnnouncerParts } from "../announce-release.ts";
@@ -40,6 +41,7 @@ export function openReleases(parts: ReleaseAnnouncerParts & { registrySync: Node
   cluster.calls.register(COUNTS_SERVICE, async (payload) => {
     const { release, version } = decodeJson<CountsRequest>(payload);
     if (registry.view().version < version) await registry.refresh();
+    await deployments.trials.review(release, (call) => isStillStuck(host, call));
     return encodeJson(deployments.trials.cohortsOf(release));
   });
   const follow = (): void => {

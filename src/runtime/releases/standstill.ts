@@ -30,8 +30,7 @@ export const BLOCKING_FAILURE_MS = 30_000;
 const SKEW_MS = 2_000;
 
 export function compareStuckCalls(tally: ReleaseTally, percent: number) {
-  // The count of stuck calls can be negative, since a call may fail before the counted minutes and
-  // recover within them.
+  // Nodes of version 0.6.0 subtract each recovery, so their count can be negative.
   const countOf = (isNew: boolean) => Math.max(0, sumTallyCounter(tally, isNew, "stuck"));
   const [own, old] = [countOf(true), countOf(false)];
   const isWorse = own * (100 - percent) > STUCK_FACTOR * old * percent;

@@ -1,5 +1,10 @@
 import type { Clock } from "#base/clock";
-import { type AttemptEvent, type InvocationResult, splitJsonList } from "#core/model/index";
+import {
+  type AttemptEvent,
+  type InvocationId,
+  type InvocationResult,
+  splitJsonList,
+} from "#core/model/index";
 import type {
   AttemptResult,
   ReleaseTrial,
@@ -39,6 +44,21 @@ const WINDOW_MS = 60_000;
 const WARM_UP_MS = 30_000;
 /** An attempt counts as stuck after this time, multiplied by the release policy's `slowdownMax`. */
 const HANGS_MS = 5_000;
+/** A cohort remembers at most this many stuck calls. With so many, the failure rates decide. */
+const STUCK_CALLS_MAX = 10_000;
+/** A review reads at most this many calls of a cohort, and the next one goes on with the others. */
+const REVIEWED_CALLS_MAX = 250;
+
+export type FailedCall = Pick<ReleaseTrialInfo, "invocationId" | "deploymentId">;
+
+/** A call that has failed and not recovered. */
+interface StuckCall extends FailedCall {
+  readonly cell: number;
+  /** The minute in which this node began to count the call. */
+  readonly minute: number;
+  /** Set once the call has blocked others for too long. `atMs` is the time of its last failure. */
+  blocking?: { readonly progress: CohortProgress; readonly sinceMs: number; readonly atMs: number };
+}
 
 /** The counters of one cohort on this node. */
 class CohortCounts {
@@ -47,11 +67,13 @@ class CohortCounts {
   #windows: [ReleaseTally, ReleaseTally] = [emptyTally(), emptyTally()];
   #minute = 0;
   readonly progress: CohortProgress = { suspended: 0, endedLater: 0, movedAtMs: 0 };
-  /** Attempts in progress. Retries are left out, since they already count as stuck. */
+  /** Attempts in progress. Those of calls that already count as stuck are left out. */
   readonly open = new Set<OpenTrial>();
+  /** The call that has waited longest for a review comes first. */
+  readonly stuck = new Map<InvocationId, StuckCall>();
 
   windowsAt(nowMs: number): readonly [ReleaseTally, ReleaseTally] {
-    const minute = Math.floor(nowMs / WINDOW_MS);
+    const minute = minuteOf(nowMs);
     if (minute !== this.#minute)
       this.#windows = [emptyTally(), minute === this.#minute + 1 ? this.#windows[0] : emptyTally()];
     this.#minute = minute;
@@ -92,7 +114,8 @@ class OpenTrial implements ReleaseTrial {
     this.#isTerminal = info.output !== undefined && this.#isFailure(info.output);
     this.#startMs = clock.monotonicMs();
     if (info.isFirst) this.#count("calls");
-    if (!info.isRetry) counts.open.add(this);
+    if (info.isRetry) this.#markStuck();
+    else if (!counts.stuck.has(info.invocationId)) counts.open.add(this);
   }
 
   timeFromNow(): void {
@@ -112,8 +135,8 @@ class OpenTrial implements ReleaseTrial {
   }
 
   end(result: AttemptResult | "abandoned", failure?: ReleaseTrialFailure): void {
-    const { isFirst, isRetry } = this.#info;
-    const { open, progress } = this.#counts;
+    const { invocationId, isFirst, isRetry } = this.#info;
+    const { open, stuck, progress } = this.#counts;
     open.delete(this);
     if (result === "abandoned") return;
     // Count only the first failure: a call that is retried for an hour is no more evidence than a
@@ -123,7 +146,7 @@ class OpenTrial implements ReleaseTrial {
       this.#stayStuck(failure);
       return;
     }
-    if (isRetry) this.#count("stuck", -1);
+    stuck.delete(invocationId);
     this.#unblock(result);
     const isTerminal = this.#isTerminal || failure !== undefined;
     if (isFirst && !isTerminal) this.#time(this.#tallies());
@@ -135,12 +158,22 @@ class OpenTrial implements ReleaseTrial {
     if (this.#isNew && !isFirst) progress.endedLater++;
   }
 
+  #markStuck(): StuckCall | undefined {
+    const { invocationId, deploymentId } = this.#info;
+    const { stuck } = this.#counts;
+    if (!stuck.has(invocationId) && stuck.size < STUCK_CALLS_MAX) {
+      const minute = minuteOf(this.#clock.nowMs());
+      stuck.set(invocationId, { invocationId, deploymentId, cell: this.#cell, minute });
+    }
+    return stuck.get(invocationId);
+  }
+
   #stayStuck({ next, sinceMs }: ReleaseTrialFailure): void {
-    if (!this.#info.isRetry) this.#count("stuck");
-    const blocker = this.#blocker;
-    const mayRecover = next === "retry" && this.#clock.nowMs() < sinceMs + BLOCKING_FAILURE_MS;
-    if (blocker !== undefined && this.#isNew && !mayRecover)
-      blocker.blockedSinceMs = Math.max(blocker.blockedSinceMs ?? 0, sinceMs);
+    const call = this.#markStuck();
+    const atMs = this.#clock.nowMs();
+    const mayRecover = next === "retry" && atMs < sinceMs + BLOCKING_FAILURE_MS;
+    if (call !== undefined && this.#blocker !== undefined && this.#isNew && !mayRecover)
+      call.blocking = { progress: this.#blocker, sinceMs, atMs };
   }
 
   /** Records progress when a blocking call has ended, or has continued after a failure. */
@@ -151,7 +184,6 @@ class OpenTrial implements ReleaseTrial {
     const hasEnded = result !== "suspended" && (blocker?.handler === handler || !isFirst);
     if (this.#blocker === undefined || !(isRetry || hasEnded)) return;
     this.#blocker.movedAtMs = this.#clock.nowMs();
-    this.#blocker.blockedSinceMs = undefined;
   }
 
   /** Adds this unfinished attempt to the tallies: its duration so far, and whether it hangs. */
@@ -175,8 +207,8 @@ class OpenTrial implements ReleaseTrial {
     return this.#clock.nowMs() < history[0].atMs + Math.min(WARM_UP_MS, policy.stepMs / 4);
   }
 
-  #count(count: TallyCounter, amount = 1): void {
-    for (const tally of this.#tallies()) addToTallyCounter(tally, this.#cell, count, amount);
+  #count(count: TallyCounter): void {
+    for (const tally of this.#tallies()) addToTallyCounter(tally, this.#cell, count);
   }
 
   #tallies(): readonly ReleaseTally[] {
@@ -221,14 +253,39 @@ export class ReleaseCallCounter implements ReleaseTrialTracker {
    * handlers that hang show up.
    */
   cohortsOf(releaseName: string): readonly ReleaseCohort[] {
-    return [...(this.#releases.get(releaseName) ?? [])].flatMap(([step, handlers]) =>
-      [...handlers].map(([handler, counts]) => {
+    const nowMs = this.#clock.nowMs();
+    return [...(this.#releases.get(releaseName) ?? [])].flatMap(([step, handlers]) => {
+      const blockedSince = findBlockedSince(handlers.values());
+      return [...handlers].map(([handler, counts]) => {
         const whole = [...counts.whole];
-        const recent = sumTallies(counts.windowsAt(this.#clock.nowMs()));
+        const recent = sumTallies(counts.windowsAt(nowMs));
         for (const trial of counts.open) trial.addTo(whole, recent);
-        return { step, handler, whole, recent, progress: { ...counts.progress } };
-      }),
-    );
+        for (const { cell, minute } of counts.stuck.values()) {
+          addToTallyCounter(whole, cell, "stuck");
+          if (minute >= minuteOf(nowMs) - 1) addToTallyCounter(recent, cell, "stuck");
+        }
+        const progress = { ...counts.progress, blockedSinceMs: blockedSince.get(counts.progress) };
+        return { step, handler, whole, recent, progress };
+      });
+    });
+  }
+
+  /** Forgets the calls that are no longer stuck. A call that cannot be read stays counted. */
+  async review(
+    releaseName: string,
+    isStuck: (call: FailedCall) => Promise<boolean>,
+  ): Promise<void> {
+    const steps = [...(this.#releases.get(releaseName)?.values() ?? [])];
+    const reviews = steps
+      .flatMap((handlers) => [...handlers.values()])
+      .flatMap(({ stuck }) =>
+        [...stuck.values().take(REVIEWED_CALLS_MAX)].map(async (call) => {
+          stuck.delete(call.invocationId);
+          stuck.set(call.invocationId, call);
+          if (!(await isStuck(call))) stuck.delete(call.invocationId);
+        }),
+      );
+    await Promise.allSettled(reviews);
   }
 
   /** Drops the counts of releases that are not in `running`, and of steps that are too old. */
@@ -239,6 +296,24 @@ export class ReleaseCallCounter implements ReleaseTrialTracker {
       else for (const step of steps.keys()) if (step < firstKeptStep(release)) steps.delete(step);
     }
   }
+}
+
+/** Returns, for each handler that a stuck call blocks, since when the latest such call fails. */
+function findBlockedSince(cohorts: Iterable<CohortCounts>): ReadonlyMap<CohortProgress, number> {
+  const found = new Map<CohortProgress, number>();
+  for (const { stuck } of cohorts) {
+    for (const { blocking } of stuck.values()) {
+      if (blocking === undefined) continue;
+      const { progress, sinceMs, atMs } = blocking;
+      if (progress.movedAtMs <= atMs)
+        found.set(progress, Math.max(found.get(progress) ?? 0, sinceMs));
+    }
+  }
+  return found;
+}
+
+function minuteOf(timeMs: number): number {
+  return Math.floor(timeMs / WINDOW_MS);
 }
 
 function firstKeptStep({ history }: Release): number {

@@ -146,15 +146,17 @@ export function playRelease(
     ) {
       const call = workload.nextCall(attempts.nowMs);
       if (attempts.heldKeys.has(call.key)) continue;
+      const invocationId = `inv_${totals.calls++}` as InvocationId;
       const placed = chooseReleaseSide(
         { release, oldId: old.id },
-        `inv_${totals.calls++}` as InvocationId,
+        invocationId,
         { key: workload.blocks === "singleton" ? undefined : call.key, scope: undefined },
         Math.ceil(call.atMs),
       );
       if (placed.deploymentId === id) totals.newCalls++;
       attempts.begin(call, {
         ...placed,
+        invocationId,
         release,
         handler: call.handler,
         isFirst: true,

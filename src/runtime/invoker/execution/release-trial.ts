@@ -32,6 +32,7 @@ import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
 const REGISTRY_LAG_MS = 60_000;
 
 export interface ReleaseTrialInfo extends ReleaseSideAssignment {
+  readonly invocationId: InvocationId;
   readonly release: Release;
   /** The name of service and handler, such as `Cart/add`. */
   readonly handler: string;
@@ -128,6 +129,7 @@ export function assignReleaseSide(
     input.long?.output ?? entries.findLast(({ type }) => type === COMMAND_TYPES.output);
   active.trial = trials?.begin({
     ...placement,
+    invocationId: active.invocationId,
     release,
     handler,
     isFirst: active.attemptCount === 1 && entries.length === 1,

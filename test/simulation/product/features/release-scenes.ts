@@ -83,15 +83,6 @@ const change = (run: Run, id: string, json: object) =>
 const end = (run: Run, id: string, verb: string) =>
   run.settle(run.administer(`POST /stet/releases/${id}/${verb}`, {}));
 
-/**
- * Begins a step at the same share, without counts. Other features leave calls that fail on either
- * side and never recover, and Stet would count those as stuck beside the calls of a scene.
- */
-export async function beginStep(run: Run, id: string): Promise<void> {
-  for (const percent of [51, 50]) await change(run, id, { percent });
-  await run.settle(run.pause(500));
-}
-
 /** @param meanwhile happens while the delayed sends wait */
 export async function expectSidesKept(run: Run, meanwhile?: () => Promise<void>): Promise<void> {
   // With six calls, one seed in 32 has all on one side. The test of a crash needs both.
@@ -123,7 +114,6 @@ async function expectRollback(run: Run, id: string, reason: RegExp): Promise<voi
 
 /** A call that has recorded no step is retried on the old side, so every caller gets an answer. */
 async function expectUnblocked(run: Run, id: string, route: string): Promise<void> {
-  await beginStep(run, id);
   stageOf(run).isBroken = true;
   for (let i = 0; i < 40 && (await releaseOf(run, id)).state === "running"; i++) {
     const answers = await run.settle(callMany(run, route, 3), "a singleton answers");

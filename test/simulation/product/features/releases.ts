@@ -5,7 +5,6 @@ import type { Feature } from "../feature.ts";
 import { jobOf } from "../job.ts";
 import type { Run } from "../run.ts";
 import {
-  beginStep,
   declareScenes,
   ENDINGS,
   expectHeldAfterRestore,
@@ -36,7 +35,6 @@ export const RELEASE_FEATURES: readonly Feature[] = [
       }
       checkChildren(run);
       if (run.isRestored) await expectHeldAfterRestore(run, id);
-      await beginStep(run, id);
       await expectSidesKept(run);
       const ending = run.random.pick(Object.keys(ENDINGS)) as keyof typeof ENDINGS;
       run.log(`the release ends by ${ending}`);
