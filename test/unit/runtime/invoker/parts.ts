@@ -3,7 +3,8 @@ import type { InvocationId, LimitGrant } from "#core/model/index";
 import { ActiveInvocation } from "#runtime/invoker/active-invocation";
 import { Deadlines } from "#runtime/invoker/deadlines";
 import { stub } from "../../stub.ts";
-import { DEPLOYMENT, FakeNode, SERVICE } from "./fake-node.ts";
+import { virtualTime } from "../../virtual-time.ts";
+import { DEPLOYMENT, SERVICE } from "./fake-node.ts";
 
 /** A part of a type, at every depth. */
 export type Some<T> = T extends string | ((...args: never[]) => unknown)
@@ -28,28 +29,23 @@ export function activeWith(fields: Some<ActiveInvocation> = {}): ActiveInvocatio
   return active;
 }
 
-/** Returns timers that the test drives. The monotonic clock starts at `MONOTONIC_MS`. */
+/** Returns the virtual time as the invoker's modules take it, with their `Deadlines`. */
 export function fakeTime() {
-  const node = new FakeNode();
-  node.nowMs = NOW_MS;
-  const { clock, scheduler } = node;
-  const pass = (durationMs: number) => node.pass(durationMs);
-  /** Lets time pass in steps, between which promises settle. */
-  const passSlowly = async (durationMs: number, stepMs = durationMs) => {
-    await new Promise(setImmediate);
-    for (let leftMs = durationMs; leftMs > 0; leftMs -= stepMs) {
-      pass(stepMs);
-      await new Promise(setImmediate);
-    }
-  };
-  const elapsedMs = () => node.nowMs - NOW_MS;
+  const time = virtualTime({ nowMs: NOW_MS, monotonicMs: MONOTONIC_MS });
   return {
-    clock,
-    scheduler,
-    deadlines: new Deadlines(clock, scheduler),
-    pass,
-    passSlowly,
-    elapsedMs,
+    clock: time,
+    scheduler: time,
+    deadlines: new Deadlines(time, time),
+    pass: time.passSync,
+    /** Lets time pass in steps, between which promises settle. */
+    async passSlowly(durationMs: number, stepMs = durationMs) {
+      await new Promise(setImmediate);
+      for (let leftMs = durationMs; leftMs > 0; leftMs -= stepMs) {
+        time.passSync(stepMs);
+        await new Promise(setImmediate);
+      }
+    },
+    elapsedMs: () => time.nowMs() - NOW_MS,
   };
 }
 
