@@ -13,6 +13,7 @@ import { invoke, local } from "#fixtures/partition-commands";
 import { jsonBytes } from "#fixtures/real-work/records";
 import { FrameCache } from "../../../../cluster/compression/frame-cache.ts";
 import { createTransform } from "../../../../cluster/compression/zstd.ts";
+import { storedForm } from "./stored-form.ts";
 
 const MEBIBYTE = 1024 * 1024;
 const TEXT = jsonBytes(1, 2.2 * MEBIBYTE);
@@ -20,14 +21,6 @@ const NOTHING = new Uint8Array(0);
 
 const fieldOf = (bytes: Uint8Array) => new protobuf.Writer().uint32(0x12).bytes(bytes).finish();
 const compressed = (plain: Uint8Array) => Buffer.from(compress(plain) ?? expect.unreachable());
-
-/** Writes the stored form as the README describes it. */
-function storedForm(frame: Uint8Array, length: number): Buffer {
-  const body = new protobuf.Writer().bytes(NOTHING).uint32(length).bytes(frame).bytes(NOTHING);
-  const stored = Buffer.concat([Buffer.from("005a73f700000000", "hex"), body.finish()]);
-  stored.writeUInt32BE(length - stored.length, 4);
-  return stored;
-}
 
 test.each([8_192, 100_000, MEBIBYTE, MEBIBYTE + 1, TEXT.length])("%i bytes shrink", (length) => {
   const plain = TEXT.subarray(0, length);

@@ -1,11 +1,13 @@
 // Looking at the use of limits must not grow faster than their keys and rules.
 import { expect, test, vi } from "vitest";
+import { EMPTY_METER } from "#core/state-machine/flow-control/coordinator/meter";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { type LimitUsagePage, readLimitLevelUsage } from "#runtime/partition/limit-usage/level-use";
 import {
   LIMIT_HISTORY_RULES_MAX,
   LimitUsageMonitor,
 } from "#runtime/partition/limit-usage/limit-watch";
+import { stub } from "../../stub.ts";
 
 test("a scan lists the levels in memory once, however many pages it has", async () => {
   const rates = [{ unit: "calls", count: 100, periodMs: 60_000 }];
@@ -62,4 +64,26 @@ test("a home keeps the history of its busiest rules only, and metrics have all",
   const history = await watch.history();
   expect([watch.uses.length, history.length]).toEqual([names.length, LIMIT_HISTORY_RULES_MAX]);
   expect(history.find(({ pattern }) => pattern === names.at(-1))?.waiting.at(-1)).toBe(1);
+});
+
+test("health names five levels that stay closed, with the closing call but not its tenant", async () => {
+  const rules = [limitRule("a/*", { backOffOn: ["429"] })];
+  const { home, nowMs } = await LimitPartitions.open(rules, { isApart: false });
+  const closed = { width: 1, sinceMs: nowMs - 600_000, closedUntilMs: nowMs + 1 };
+  const closedBy = { invocationId: "inv_1", path: "a/1000/tenant" };
+  // So many levels take several pages.
+  const meters = Array.from({ length: 1_100 }, (_, at) => {
+    const backOff = at === 0 ? { ...closed, closedBy } : closed;
+    return [`a/${1_000 + at}`, { ...EMPTY_METER, backOff }] as const;
+  });
+  const scan = (_: unknown, after: string) => meters.filter(([path]) => path > after);
+  const view = () => ({ store: home.store, tables: { scan } });
+  const watch = new LimitUsageMonitor(
+    stub({ rules: { known: rules }, partitionOf: () => 0, view, flush: async () => undefined }),
+    { nowMs: () => nowMs, monotonicMs: () => 0 },
+  );
+
+  await watch.sampleIfDue();
+
+  expect(watch.stuck).toEqual(["a/1000 (closed by inv_1)", "a/1001", "a/1002", "a/1003", "a/1004"]);
 });

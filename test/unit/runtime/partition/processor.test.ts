@@ -4,6 +4,7 @@ import { assertPresent } from "#base/assert";
 import { decodeRecord } from "#core/records/command-codec";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
+import { FlushSchedule } from "#runtime/partition/flush-schedule";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 
 const id = idIn(0, "held");
@@ -150,3 +151,53 @@ test("a delivery that waits for a hung disk is lost once, when leadership ends",
 
   expect([outcome.onLost.mock.calls.length, outcome.onApplied.mock.calls.length]).toEqual([1, 0]);
 });
+
+test("a delivery that was applied before the disk hung is not lost with the leadership", async () => {
+  const { group, processor } = await start();
+  const disk = Promise.withResolvers<void>();
+  const noteApplied = vi
+    .spyOn(FlushSchedule.prototype, "noteApplied")
+    .mockReturnValue(disk.promise);
+  onTestFinished(() => noteApplied.mockRestore());
+  const outcome = { onApplied: vi.fn(), onLost: vi.fn() };
+  const message = { kind: "kill", targetId: id } as const;
+  processor.deliver({ kind: "deliver", producer: 1, items: [{ sequence: 1, message }] }, outcome);
+  await until(() => outcome.onApplied.mock.calls.length > 0);
+
+  await group.elect(undefined);
+  disk.resolve();
+
+  expect(outcome.onLost).not.toHaveBeenCalled();
+});
+
+test("a compressed record counts towards the next flush with its full size", async () => {
+  const { host } = await start();
+  const noteApplied = vi.spyOn(FlushSchedule.prototype, "noteApplied");
+  onTestFinished(() => noteApplied.mockRestore());
+  const large = request(idIn(0, "large"), { payload: Buffer.alloc(100_000, "text") });
+
+  await host.request(large.id, {
+    kind: "append-invocation",
+    request: large,
+    mode: "send",
+    fresh: true,
+  });
+
+  expect(Math.max(...noteApplied.mock.calls.map(([, , bytes]) => bytes))).toBeGreaterThan(100_000);
+});
+
+test.each(["fails", "skips it by an image"])(
+  "a comparison stops waiting for a record if the replica %s",
+  async (how) => {
+    const { group, processor } = await start();
+    await group.elect(undefined);
+    const [image, onDigest] = [await processor.snapshot(), vi.fn()];
+    void processor.digests.find(image.index).then(onDigest);
+
+    if (how === "fails") processor.onFailure();
+    else await processor.restore(image.chunks(), image.index);
+
+    await new Promise(setImmediate);
+    expect(onDigest.mock.calls).toEqual([[undefined]]);
+  },
+);

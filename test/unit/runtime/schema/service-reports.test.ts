@@ -366,6 +366,19 @@ describe("a unit that only one side names", () => {
     },
   );
 
+  test.each(["mail/a@b.example", "model"])(
+    "may be one of permits, if the description of the rule %s says so",
+    (pattern) => {
+      const described = rule(
+        pattern,
+        { budgets: ["100images/1d"] },
+        { description: "for permits" },
+      );
+
+      expect(unmatched([service("Model", { "stet.cost": "tokens=5" })], described)).toEqual([]);
+    },
+  );
+
   test.each([
     ["api", "token"],
     ["api", "words"],

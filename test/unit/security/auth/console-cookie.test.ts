@@ -16,6 +16,10 @@ test("both halves together give the secret and the port", () => {
 test.each([
   ["no cookie", { cookie: undefined }],
   ["no key", { "stet-console": undefined }],
+  [
+    "no key, and a cookie for no port",
+    { "stet-console": undefined, cookie: `stet-token-undefined=${"a".repeat(40)}` },
+  ],
   ["another sign-in's key", { "stet-console": headersOf("s")["stet-console"] }],
   ["only another cookie", { cookie: "a=b" }],
   ["a truncated cookie", { cookie: "stet-token-9070=abcd" }],

@@ -5,17 +5,19 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { constants, zstdCompressSync } from "node:zlib";
 import { afterAll, expect, test, vi } from "vitest";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import { decodeJson } from "#base/json-bytes";
 import type { Membership, NodeCalls } from "#cluster";
-import { compress } from "#compression";
+import { compress, decompress } from "#compression";
 import type { DocumentCopyReport } from "#platform/documents/document-copies";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { ClusterKeys } from "#security/encryption/cluster-keys";
 import type { KeyDocument } from "#security/encryption/key-document";
 import { openMasterKeys } from "#security/encryption/master-key";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
+import { storedForm } from "../../cluster/compression/stored-form.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sealing-test-"));
 const FIRST = keyFile("first");
@@ -126,13 +128,30 @@ test("nothing is encrypted before all nodes have the same master key", async () 
   );
 });
 
-test.each([true, false])("with compress = %s, contents shrink accordingly", async (compresses) => {
-  const nodes = Object.assign(new Nodes(), { format: 7, compresses });
+test.each([
+  [true, 7, true],
+  [false, 7, false],
+  [true, 6, false],
+])("with compress = %s in format %i, contents shrink: %s", async (compresses, format, shrink) => {
+  const nodes = Object.assign(new Nodes(), { format, compresses });
   const keys = (await nodes.start(1, FIRST)) ?? expect.unreachable();
 
   const encrypted = keys.encryption.for("a").value(Buffer.alloc(100_000, "secret"));
 
-  expect(compress(encrypted) !== undefined).toBe(compresses);
+  expect(compress(encrypted) !== undefined).toBe(shrink);
+});
+
+test("a change of the keys drops the compressed contents that are in memory", async () => {
+  const plain = Buffer.alloc(50_000, "secret");
+  // Only the cache can know this frame, since Stet writes none with a checksum.
+  const frame = zstdCompressSync(plain, { params: { [constants.ZSTD_c_checksumFlag]: 1 } });
+  const isCached = () => Buffer.from(compress(plain) ?? []).includes(frame);
+  decompress(storedForm(frame, plain.length));
+  expect(isCached()).toBe(true);
+
+  await new Nodes().start(1, FIRST);
+
+  expect(isCached()).toBe(false);
 });
 
 test("keys that cannot be stored are reported until they can", async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { endProvidersDelay } from "#core/state-machine/commands/cancel-invocation";
-import { WAIT_RULE } from "#fixtures/limit-partitions";
+import { LimitPartitions, limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
 import { effectsOf, START_MS, TestPartition } from "#fixtures/partition";
 import { invoke, local, PIN, queuedFailure } from "#fixtures/partition-commands";
 import { ID, NOW_MS, oneCall } from "../flow-control/one-call.ts";
@@ -43,4 +43,19 @@ test("a provider's delay stays without a cancellation", async () => {
   await partition.apply(invoke(ID));
 
   expect(await partition.attempt(ID, queuedFailure(START_MS + 1))).toEqual([]);
+});
+
+test("a cancellation is not noted on a call that waits for a slot to resume", async () => {
+  const world = await LimitPartitions.open([]);
+  await world.setRules([limitRule("m", { concurrency: 1 })], { isolatesFailures: true });
+  const call = { invocationId: local("a"), requestId: undefined };
+  await world.call("a", { limit: "m" });
+  await world.attempt("a", PIN, { kind: "pause", cause: undefined });
+  await world.call("holder", { limit: "m" });
+
+  await world.apply({ kind: "cancel-invocation", ...call });
+
+  const status = await world.calls.invocation(call.invocationId);
+  expect(status?.kind).toBe("inboxed");
+  expect(status).not.toHaveProperty("isNewlyCancelled", true);
 });

@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import { formatAwakeableId } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
-import { linkCall, local, workflowTarget } from "#fixtures/partition-commands";
+import { TestPartition } from "#fixtures/partition";
+import { invoke, linkCall, local, PIN, workflowTarget } from "#fixtures/partition-commands";
+import { SIGNED_LINK_QUERY } from "#runtime/partition/inspection/link-query";
 import { searchLinks } from "#runtime/partition/inspection/link-search";
 import { stub } from "../../../stub.ts";
 
@@ -48,3 +50,20 @@ test.each([
 test("a call that does not exist has no link", () => {
   expect(search({}, { invocationId: other })).toEqual({ isLinked: false, checkedLength: 0 });
 });
+
+test.each([true, undefined])(
+  "a leader reports a link only if asked to search: %s",
+  async (searches) => {
+    const partition = await TestPartition.open();
+    await partition.apply(invoke(id));
+    await partition.attempt(id, PIN, linkCall(1, awakeable()));
+    const processor = { store: partition.store, leader: { confirm: () => undefined } };
+
+    const found = await SIGNED_LINK_QUERY.find(
+      stub({ invocationId: id, signal: 17, searches }),
+      stub({ processor }),
+    );
+
+    expect(found.isLinked).toBe(searches);
+  },
+);

@@ -3,8 +3,9 @@ import { expect, test } from "vitest";
 import type { CommandOf } from "#core/state-machine/index";
 import { TestPartition } from "#fixtures/partition";
 import { local, schedule } from "#fixtures/partition-commands";
-import { ScheduleRunner } from "#runtime/partition/leadership/schedule-runner";
+import { planScheduleWakeUp, ScheduleRunner } from "#runtime/partition/leadership/schedule-runner";
 import type { SchemaView } from "#runtime/schema/index";
+import { stub } from "../../../stub.ts";
 
 const DUE_MS = 2_000_000;
 const COUNT = 100;
@@ -51,4 +52,16 @@ test("each is acted on once, though records are refused and the clock is set bac
   await isDone.promise;
 
   expect(acted.toSorted()).toEqual(ids.map((id) => `${id} 0`).toSorted());
+});
+
+const GAPS = [{ dueMs: 100, untilMs: 300 }];
+
+test.each([
+  [6, undefined],
+  [7, GAPS],
+])("a wake-up in format %i records the gaps %j", (format, gaps) => {
+  const status = { definition: schedule("a"), waiting: [], running: [], gaps: GAPS };
+  const schema = { resolveHandler: () => undefined };
+
+  expect(planScheduleWakeUp(stub(status), DUE_MS, stub({ schema, format })).gaps).toEqual(gaps);
 });

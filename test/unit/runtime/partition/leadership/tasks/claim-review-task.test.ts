@@ -4,12 +4,12 @@ import { LimitClaimReviewTask } from "#runtime/partition/leadership/tasks/claim-
 import { stub } from "../../../../stub.ts";
 import { virtualTime } from "../../../../virtual-time.ts";
 
-async function afterSetBack(leaseUntilMs: number, format: number) {
+async function afterSetBack(leaseUntilMs: number, format: number, permits: object[] = []) {
   const time = virtualTime();
   const stop = vi.fn();
   const onSetBack = vi.fn((_listener: () => void) => stop);
   const apply = vi.fn(async () => true).mockResolvedValueOnce(false);
-  const claims = { leaseUntilMs, tickets: [], wanted: [], permits: [] };
+  const claims = { leaseUntilMs, tickets: [], wanted: [], permits };
   const scan = (_: unknown, after?: string) =>
     after
       ? []
@@ -48,3 +48,9 @@ test.each([
     expect(vi.getTimerCount()).toBe(0);
   },
 );
+
+test("a review that the log refuses is proposed again", async () => {
+  const { commands } = await afterSetBack(1_000, 7, [{ completionId: 1 }]);
+
+  expect(commands).toMatchObject(Array(2).fill({ kind: "review-claims", reviewed: ["a"] }));
+});
