@@ -35,7 +35,8 @@ test("a page of a scan ends once its errors and their stacks have a mebibyte", a
     stub({ allPartitionIds: [0], flush: () => undefined, view }),
   );
 
-  const pages = await Array.fromAsync(scanner.invocations({}));
+  const lengths: number[] = [];
+  for await (const page of scanner.invocations({})) lengths.push(page.length);
 
-  expect(pages.map(({ length }) => length)).toEqual([2, 1]);
+  expect(lengths).toEqual([2, 1]);
 });

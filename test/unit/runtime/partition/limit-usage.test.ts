@@ -71,8 +71,8 @@ test("health names five levels that stay closed, with the closing call but not i
   const { home, nowMs } = await LimitPartitions.open(rules, { isApart: false });
   const closed = { width: 1, sinceMs: nowMs - 600_000, closedUntilMs: nowMs + 1 };
   const closedBy = { invocationId: "inv_1", path: "a/1000/tenant" };
-  // So many levels take several pages.
-  const meters = Array.from({ length: 1_100 }, (_, at) => {
+  // So many levels take two pages.
+  const meters = Array.from({ length: 2_001 }, (_, at) => {
     const backOff = at === 0 ? { ...closed, closedBy } : closed;
     return [`a/${1_000 + at}`, { ...EMPTY_METER, backOff }] as const;
   });
