@@ -49,9 +49,18 @@ export function advanceClock(node: ClusterNode): Mend {
   return shiftClock(node, CLOCK_AHEAD_MS);
 }
 
-/** The wall clock is off by this much, also after a restart. The cluster needs `isBreakable`. */
-export function shiftClock(node: ClusterNode, offsetMs: number): Mend {
-  return control(node, `clock-ms ${offsetMs}`);
+/** The wall clock is this far ahead, also after a restart. The cluster needs `isBreakable`. */
+export function shiftClock(node: ClusterNode, ms: number): Mend {
+  return control(node, `clock-ms ${ms}`);
+}
+
+/** Reads of the node's present files of large values fail. The cluster needs `isBreakable`. */
+export function failReads(node: ClusterNode): Mend {
+  const files = globSync(join(node.process.dataFolder, "db/**/*.blob"));
+  if (files.length === 0) throw new Error(`${node.name} has no file of large values yet`);
+  // A compaction may have deleted a file by now, so this command may fail for some.
+  spawnSync("chmod", ["+t", ...files]);
+  return control(node, "bad-reads 1");
 }
 
 /** The link to the other nodes carries 128 kbit/s in each direction. */

@@ -94,6 +94,12 @@ export class Bursts {
     return { call: name, id: await users.unpack({ client: this.#client, deployment, name }) };
   }
 
+  /** Returns the calls of these deployments that have not ended. */
+  openAt(deployments: readonly Deployment[]): readonly string[] {
+    const starts = deployments.map(({ prefix }) => `${this.#label}-${prefix}-`);
+    return this.#client.open.filter((call) => starts.some((start) => call.startsWith(start)));
+  }
+
   /** Starts some users of every kind. */
   mixed(): void {
     const random = this.#random;

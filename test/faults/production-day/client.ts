@@ -47,6 +47,11 @@ export class Client {
     this.site = site;
   }
 
+  /** These calls have begun and not ended. */
+  get open(): readonly string[] {
+    return [...this.#open];
+  }
+
   /** Starts a user, who makes one call after the other and leaves after the first bad one. */
   start(user: () => Promise<unknown>): void {
     const done = user().then(

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../crash/seeded-random.ts";
 import { until } from "../harness.ts";
 import type { Bursts } from "./bursts.ts";
+import type { Client } from "./client.ts";
 import type { Diagnosis } from "./health.ts";
 import { insist, PARTITIONS, type Site, SPARED_AGE_MS } from "./site.ts";
 import { DEPLOYMENTS, NODE_HOSTS } from "./workers.ts";
@@ -10,6 +11,8 @@ import { DEPLOYMENTS, NODE_HOSTS } from "./workers.ts";
 export interface Scene {
   readonly site: Site;
   readonly random: SeededRandom;
+  /** Counts the calls that the event makes by itself. */
+  readonly client: Client;
   /** Starts users of the event's own. */
   readonly bursts: Bursts;
   /** Tells what health has to say from now until the repair. Without it, `healthy` is right. */

@@ -9,6 +9,7 @@
  *   hang 1            durable writes and syncs below FAULTY_FOLDER do not return
  *   hang 2            neither do its other writes, on any thread but the main one
  *   sync-ms 500       durable writes and syncs below FAULTY_FOLDER take this much longer
+ *   bad-reads 1       pread fails with EIO for files below FAULTY_FOLDER that have the sticky bit
  *   clock-ms 259200000   the wall clock is this far ahead, or behind if the number is negative
  *
  * A missing file or line means no such fault, and a change takes effect within POLL_MS. Replace the
@@ -27,6 +28,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <sys/uio.h>
@@ -35,7 +37,7 @@
 
 enum { POLL_MS = 20, HANG_SYNCS = 1, HANG_WRITES = 2 };
 
-static _Atomic long long hang, sync_ms, clock_ms;
+static _Atomic long long hang, sync_ms, bad_reads, clock_ms;
 static _Atomic long long read_at_ms = -POLL_MS;
 
 /* Declares `real`, the function of libc that the enclosing one replaces. */
@@ -58,17 +60,19 @@ static void read_control_file(const char *path) {
     close(file);
     if (length < 0) return;
   }
-  long long next_hang = 0, next_sync_ms = 0, next_clock_ms = 0;
+  long long next_hang = 0, next_sync_ms = 0, next_bad_reads = 0, next_clock_ms = 0;
   char *rest;
   for (char *line = strtok_r(text, "\n", &rest); line; line = strtok_r(NULL, "\n", &rest)) {
     if (sscanf(line, "hang %lld", &next_hang) == 1) continue;
     if (sscanf(line, "sync-ms %lld", &next_sync_ms) == 1) continue;
+    if (sscanf(line, "bad-reads %lld", &next_bad_reads) == 1) continue;
     if (sscanf(line, "clock-ms %lld", &next_clock_ms) == 1) continue;
     fprintf(stderr, "faulty: %s has the unknown line \"%s\"\n", path, line);
     _exit(2);
   }
   hang = next_hang;
   sync_ms = next_sync_ms;
+  bad_reads = next_bad_reads;
   clock_ms = next_clock_ms;
 }
 
@@ -139,6 +143,24 @@ DISK_CALL(ssize_t, pwritev, false, (int file, const struct iovec *parts, int cou
           (file, parts, count, at))
 DISK_CALL(ssize_t, pwritev64, false, (int file, const struct iovec *parts, int count, off64_t at),
           (file, parts, count, at))
+
+/* The mark belongs to the file, so it follows a rename, and the files of a new store are sound. */
+static bool is_unreadable(int file) {
+  refresh();
+  struct stat status;
+  return bad_reads && fstat(file, &status) == 0 && (status.st_mode & S_ISVTX) && is_in_folder(file);
+}
+
+#define READ_CALL(name, offset)                                                                    \
+  ssize_t name(int file, void *data, size_t size, offset at) {                                     \
+    REAL(name);                                                                                    \
+    if (!is_unreadable(file)) return real(file, data, size, at);                                   \
+    errno = EIO;                                                                                   \
+    return -1;                                                                                     \
+  }
+
+READ_CALL(pread, off_t)
+READ_CALL(pread64, off64_t)
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
   int result = real_clock_gettime(clock, time);

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { poll } from "../harness.ts";
 import { type Aftermath, busiest, type DayEvent, type Scene } from "./events.ts";
+import { readHealth } from "./health.ts";
 import type { Site } from "./site.ts";
-import { bearer } from "./tokens.ts";
 import { DEPLOYMENTS, type Deployment, FLEETS, hasLongSteps, type Worker } from "./workers.ts";
 
 /** These get a sick worker and a crashing call. */
@@ -24,7 +24,9 @@ const SHARED_MS_MAX = 60_000;
 const ROLL_PAUSE_MS = 3_000;
 /** The nodes get the first time to notice a sick worker. Its calls are counted in the second. */
 const [NOTICE_MS, SICK_MS] = [10_000, 30_000];
-const PAUSED_MS_MAX = 240_000;
+/** Health names a call after its fifth loss. It has waited up to 60, 120 and 240 s by then. */
+const NAMED_MS_MAX = 540_000;
+const INNOCENT_MS_MAX = 900_000;
 
 /** Each finding is a sentence on something that is wrong. */
 type Findings = readonly string[];
@@ -98,9 +100,10 @@ export const FLEET_EVENTS: readonly DayEvent[] = [
       );
       const crashers = await Promise.all(FAILING.map((each) => bursts.crasher(each)));
       const judge = async (): Promise<Findings> => {
-        const findings = await findCrashers(scene, crashers);
-        for (const { id } of crashers) await site.operate(`invocations kill ${id}`);
-        return [...findings, ...(await stopKubelet())];
+        const startMs = Date.now();
+        const findings = await killCrashers(scene, crashers);
+        stop();
+        return [...findings, ...(await whenInnocentEnd(scene, startMs)), ...(await stopKubelet())];
       };
       return aftermathOf("one call in each fleet crashes its worker", [judge()], stop);
     },
@@ -230,45 +233,44 @@ function restartAfterCrashes(site: Site, workers: readonly Worker[]): () => Prom
   };
 }
 
-/** Stet has to pause these calls and no others, and health has to name them. */
-async function findCrashers(
+/** Health has to name each of these calls, which the operator then kills. Stet may pause none. */
+async function killCrashers(
   { site, note }: Scene,
   crashers: readonly { readonly call: string; readonly id: string }[],
 ): Promise<Findings> {
   const startMs = Date.now();
   const crashesOf = (call: string): number => site.ledger.runsOf(call).length;
-  const paused = new Map<string, number>();
-  const findUnpaused = async (): Promise<string | false> => {
-    const ids = await listPaused(site);
-    for (const { call, id } of crashers.filter(({ id }) => ids.includes(id) && !paused.has(id))) {
-      paused.set(id, crashesOf(call));
-      note(`${call} is paused after ${secondsSince(startMs)} and ${crashesOf(call)} crashes`);
+  const left = new Set(crashers);
+  const findings: string[] = [];
+  const killNamed = async (): Promise<string | false> => {
+    const said = (await readHealth(site)).join("; ");
+    for (const crasher of [...left].filter(({ id }) => said.includes(id))) {
+      const { call, id } = crasher;
+      note(`health names ${call} after ${secondsSince(startMs)} and ${crashesOf(call)} crashes`);
+      if ((await site.listPaused()).includes(id)) findings.push(`Stet has paused ${call}`);
+      await site.operate(`invocations kill ${id}`);
+      left.delete(crasher);
     }
-    return paused.size < crashers.length && "not all are paused";
+    return left.size > 0 && said;
   };
-  await poll(findUnpaused, { pauseMs: 3_000, timeoutMs: PAUSED_MS_MAX });
-  await sleep(NOTICE_MS);
-  const { stdout, stderr } = await site.stet("cluster", "health", ...ADMIN);
-  const innocent = (await listPaused(site)).filter((id) => !paused.has(id));
-  const findings = crashers.flatMap(({ call, id }) => {
-    if (!paused.has(id)) return `${call} is not paused after ${crashesOf(call)} crashes`;
-    if (crashesOf(call) !== paused.get(id)) return `${call} has run again after its pause`;
-    return (stdout + stderr).includes(id)
-      ? []
-      : `health does not name ${call}, ${id}:\n${stdout}${stderr}`;
-  });
-  return [...findings, ...innocent.map((id) => `${id} is paused, and has crashed nothing`)];
+  const said = await poll(killNamed, { pauseMs: 3_000, timeoutMs: NAMED_MS_MAX });
+  for (const { call, id } of left) {
+    findings.push(`health does not name ${call}, ${id}, after ${crashesOf(call)} crashes: ${said}`);
+    await site.operate(`invocations kill ${id}`);
+  }
+  return findings;
 }
 
-async function listPaused({ tokens }: Site): Promise<readonly string[]> {
-  const json = "application/json";
-  const answer = await fetch("http://stet:9070/query", {
-    method: "POST",
-    headers: { ...bearer(tokens?.admin), "content-type": json, accept: json },
-    body: JSON.stringify({ query: "SELECT id FROM sys_invocation WHERE status = 'paused'" }),
-  });
-  if (!answer.ok) throw new Error(`The query has failed: ${await answer.text()}`);
-  return ((await answer.json()) as { rows: { id: string }[] }).rows.map(({ id }) => id);
+/** Suspects wait for minutes, so the day's silence would count them as stuck. */
+async function whenInnocentEnd({ site, bursts, note }: Scene, startMs: number): Promise<Findings> {
+  const findOpen = (): string | false => {
+    const open = bursts.openAt(FAILING);
+    return open.length > 0 && `after a quarter of an hour, these still wait: ${open.join(", ")}`;
+  };
+  const late = await poll(findOpen, { timeoutMs: startMs + INNOCENT_MS_MAX - Date.now() });
+  if (late === false) note(`all other calls have ended after ${secondsSince(startMs)}`);
+  const paused = (await site.listPaused()).map((id) => `${id} is paused, and has crashed nothing`);
+  return late === false ? paused : [late, ...paused];
 }
 
 function secondsSince(ms: number): string {

@@ -3,10 +3,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterNode } from "../failover/cluster.ts";
 import * as harm from "../failover/harm.ts";
 import { keyIn } from "../failover/keys.ts";
-import { poll, until } from "../harness.ts";
+import { PATIENCE_MS, poll, until } from "../harness.ts";
+import { Client } from "./client.ts";
 import { anyOf, busiest, type DayEvent, downOf, type Scene } from "./events.ts";
-import { PARTITIONS, type Site } from "./site.ts";
+import type { Diagnosis } from "./health.ts";
+import { insist, PARTITIONS, type Site } from "./site.ts";
 import { bearer } from "./tokens.ts";
+import { chat, resumeChat } from "./users.ts";
 import { DEPLOYMENTS } from "./workers.ts";
 
 const HANDED_OVER_MS_MAX = 30_000;
@@ -15,6 +18,10 @@ const BAD_LINK_MS = 40_000;
 const BACK_MS_MAX = 15_000;
 /** A node leads again after it has been well for this long. */
 const PROBATION_MS = 30_000;
+/** The store keeps a value of this size in a file of large values. */
+const SAVED_BYTES = 100_000;
+/** `faulty.c` reads its control file every 20 ms. */
+const FAULT_NOTICED_MS = 100;
 const ADMIN = ["--admin", "http://stet:9070"];
 
 /** These nodes have been unfit since their start, so a relapse would double their probation. */
@@ -172,10 +179,7 @@ export const HALF_BROKEN: readonly DayEvent[] = [
     async strike({ site, expect }) {
       const node = secondOf(site);
       await site.involve(node);
-      expect({
-        cause: new RegExp(`"${node.name}"\\).*(?:store is damaged|damaged store)`),
-        effects: either(anyOf(downOf(node.name)), BEHIND),
-      });
+      expect(damageOf(node));
       // The node restarts itself for the repair.
       const endOutage = site.noteOutage(node);
       harm.flipBit(node);
@@ -252,7 +256,61 @@ export const HALF_BROKEN: readonly DayEvent[] = [
       };
     },
   },
+  failingReads(),
 ];
+
+/** Chats save large values, which one node then cannot read. All of them have to go on. */
+function failingReads(): DayEvent {
+  const deployment = DEPLOYMENTS.balanced;
+  // A node replaces its store only so often, and `flipped-bit` strikes the second.
+  const nodeOf = ({ cluster }: Site) => cluster.nodes[2] as ClusterNode;
+  let names: readonly string[] = [];
+  return {
+    name: "failing-reads",
+    isHalfBroken: true,
+    async prepare(site) {
+      const [client, label] = [new Client(site), `saved${Date.now()}`];
+      names = Array.from({ length: PARTITIONS }, (_, at) => keyIn(at, PARTITIONS, label));
+      await Promise.all(names.map((name) => chat({ client, deployment, name }, [SAVED_BYTES])));
+      // A stop writes the store's memory to files, and empties the caches.
+      await site.restartNode(nodeOf(site));
+    },
+    async strike({ site, client, expect, note }) {
+      const node = nodeOf(site);
+      await site.involve(node);
+      expect(damageOf(node));
+      // The node restarts itself for the repair.
+      const endOutage = site.noteOutage(node);
+      const mend = harm.failReads(node);
+      await sleep(FAULT_NOTICED_MS);
+      for (const name of names) {
+        client.start(() => resumeChat({ client, deployment, name }, SAVED_BYTES));
+      }
+      const served = within(HANDED_OVER_MS_MAX, "all saved chats have answered", note, async () =>
+        names.every((name) => !client.open.includes(`${name}.1`)),
+      );
+      const replaced = within(PATIENCE_MS, `${node.name} has a new store`, note, async () =>
+        harm.hasReplacedStore(node),
+      );
+      return {
+        summary: `${node.name} cannot read its files of large values`,
+        async repair() {
+          await replaced.then(mend);
+          // Late in the day, the node has gigabytes to copy.
+          await insist(() => site.whenSettled()).then(endOutage);
+        },
+        finish: async () => [...(await served), ...(await replaced)],
+      };
+    },
+  };
+}
+
+function damageOf({ name }: ClusterNode): Diagnosis {
+  return {
+    cause: new RegExp(`"${name}"\\).*(?:store is damaged|damaged store)`),
+    effects: either(anyOf(downOf(name)), BEHIND),
+  };
+}
 
 function secondOf({ cluster }: Site): ClusterNode {
   return cluster.nodes[1] as ClusterNode;

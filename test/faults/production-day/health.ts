@@ -15,6 +15,17 @@ const UNTRUE_IN_A_ROW_MIN = 3;
 
 const messageOf = ({ message }: { readonly message: string }): string => message;
 
+/** Returns the problems and notices that health has now, or the error if no node answers. */
+export async function readHealth({ cluster }: Site): Promise<readonly string[]> {
+  try {
+    const status = await readStatus(cluster);
+    const { outages, weaknesses } = findProblems(status);
+    return [...outages, ...weaknesses, ...findNotices(status)].map(messageOf);
+  } catch (error) {
+    return [String(error)];
+  }
+}
+
 /** A fault as health has to report it. */
 export interface Diagnosis {
   /** One problem or notice has to match this. A planned event needs none. */
@@ -23,6 +34,8 @@ export interface Diagnosis {
   readonly effects?: RegExp;
   /** The node stays on probation for this long after the repair, and health says so. */
   readonly probationMs?: number;
+  /** All nodes are down at times, so health need not answer. */
+  readonly mayBeSilent?: true;
 }
 
 /** Watches health during one event. Unless a fault is expected, any problem is untrue. */
@@ -35,6 +48,7 @@ export class HealthWatch {
   #expected: (Diagnosis & { readonly sinceMs: number }) | undefined;
   /** The last answer was `healthy` if this is set. It is the time of its question. */
   #healthyAtMs: number | undefined;
+  #lastProblems: readonly string[] = [];
   #untrueInARow = 0;
   #isStopped = false;
   readonly #watching: Promise<void>;
@@ -59,7 +73,9 @@ export class HealthWatch {
     if (this.#expected === undefined) return;
     const repairedMs = Date.now();
     await this.#await(
-      () => (this.#healthyAtMs ?? 0) < repairedMs && "it was not healthy a minute after the repair",
+      () =>
+        (this.#healthyAtMs ?? 0) < repairedMs &&
+        `it was not healthy a minute after the repair: ${this.#lastProblems.join("; ")}`,
       this.#expected.probationMs,
     );
     this.#expected = undefined;
@@ -89,13 +105,16 @@ export class HealthWatch {
         this.#judge(problems.map(messageOf), findNotices(status).map(messageOf));
       } catch (error) {
         const isSilent = Date.now() - answeredMs > SILENCE_MS_MAX;
-        if (isSilent) this.mistakes.add(`it did not answer: ${(error as Error).message}`);
+        if (isSilent && !this.#expected?.mayBeSilent) {
+          this.mistakes.add(`it did not answer: ${(error as Error).message}`);
+        }
       }
       dueMs = Date.now() + PAUSE_MS;
     }
   }
 
   #judge(problems: readonly string[], notices: readonly string[]): void {
+    this.#lastProblems = problems;
     const expected = this.#expected;
     const isCause = (problem: string) => expected?.cause?.test(problem);
     const isNamed = expected !== undefined && [...problems, ...notices].some(isCause);

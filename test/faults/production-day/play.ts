@@ -10,6 +10,7 @@ import type { HopelessTenant } from "./hopeless.ts";
 import { Prober } from "./prober.ts";
 import type { Outcome } from "./report.ts";
 import { insist, type Site } from "./site.ts";
+import type { StopEvent } from "./stops.ts";
 import { type Deployment, WITH_JOBS } from "./workers.ts";
 
 /** A fault lasts at least this long. The chart's probes need up to 15 s to notice a dead node. */
@@ -79,6 +80,7 @@ export class Part {
     const aftermath = await event.strike({
       site,
       random,
+      client: this.#client,
       bursts: this.#bursts,
       load,
       note: progress,
@@ -107,6 +109,15 @@ export class Part {
     const findings = await aftermath.finish?.({ earlier, later });
     const outcome = { ...(await this.end()), pauses, ...(findings && { findings }) };
     return event.isPlanned ? { ...outcome, notCarried: this.#findNotCarried() } : outcome;
+  }
+
+  /** Plays a stop of all nodes. Health may report anything, but has to be healthy afterwards. */
+  async playStop(event: StopEvent): Promise<Outcome> {
+    this.#health?.expect({ effects: /./, mayBeSilent: true });
+    const findings = await event.play(this.#client, this.#options.progress);
+    await this.#silence();
+    await this.#health?.whenHealthyAgain();
+    return { ...(await this.end()), findings };
   }
 
   /** A planned event proves nothing for a deployment unless it has moved one of its long steps. */

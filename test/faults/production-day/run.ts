@@ -9,7 +9,7 @@ import { oneOf, print, readCommand, runMain, SEED_OPTION, sumUp } from "../comma
 import { SeededRandom } from "../crash/seeded-random.ts";
 import { findMissing } from "../failover/cluster.ts";
 import { requireHarmTools } from "../failover/harm.ts";
-import { type DayEvent, EVENTS } from "./events.ts";
+import { EVENTS } from "./events.ts";
 import { FLEET_EVENTS } from "./fleet.ts";
 import { HALF_BROKEN } from "./half-broken.ts";
 import { HopelessTenant } from "./hopeless.ts";
@@ -19,11 +19,13 @@ import { Part } from "./play.ts";
 import { Report } from "./report.ts";
 import { judgeSchedules } from "./schedules.ts";
 import { Site } from "./site.ts";
+import { STOPS } from "./stops.ts";
 import { draftContract, signContract } from "./users.ts";
 
 const ALL = [...EVENTS, ...FLEET_EVENTS, ...HALF_BROKEN];
-const NAMES = ALL.map(({ name }) => name);
-const namesOf = (events: readonly DayEvent[]): string => events.map(({ name }) => name).join(", ");
+const NAMES = [...ALL, ...STOPS].map(({ name }) => name);
+const namesOf = (events: readonly { name: string }[]): string =>
+  events.map(({ name }) => name).join(", ");
 const HELP = `Usage: node test/faults/production-day/run.ts [options]
 
 Three nodes and their workers, each on a host of its own, get bursts of realistic calls while one
@@ -38,6 +40,8 @@ Options:
                   Those that break a node by halves, and need cc, tc and nft:
                   ${namesOf(HALF_BROKEN.slice(0, 5))},
                   ${namesOf(HALF_BROKEN.slice(5))}
+                  Those that stop all nodes, need the same tools, and run once at the end:
+                  ${namesOf(STOPS)}
   --seed N        repeats the load and the choices of a run (default: a new one)
   --short         fewer users, with the same sizes and durations; takes 4 to 5 minutes
   --minutes N     repeats the events for that long; from four rounds on, memory has to be flat
@@ -70,7 +74,12 @@ function readOptions() {
     if (!canRun && named?.includes(name)) throw new UsageError(`The oracle cannot run ${name}`);
     return named?.includes(name) ?? (canRun && !(values.short && isExtra));
   });
-  const isBreakable = events.some(({ isHalfBroken }) => isHalfBroken);
+  const isWhole = target === "stet" && !values.short;
+  const stops = STOPS.filter(({ name }) => named?.includes(name) ?? isWhole);
+  if (target === "oracle" && stops.length > 0) {
+    throw new UsageError(`The oracle cannot run ${namesOf(stops)}`);
+  }
+  const isBreakable = stops.length > 0 || events.some(({ isHalfBroken }) => isHalfBroken);
   if (isBreakable) requireHarmTools();
   if (target === "oracle" && threads > 1) throw new UsageError("The oracle has no --threads");
   const missing = target === "oracle" ? findMissing(target) : undefined;
@@ -81,6 +90,7 @@ function readOptions() {
     target,
     threads,
     events,
+    stops,
     isBreakable,
     seed,
     minutes,
@@ -118,7 +128,7 @@ async function runDay(options: Options, folder: string): Promise<number> {
 }
 
 async function playDay(site: Site, options: Options, report: Report): Promise<void> {
-  const { events, seed, minutes, isShort } = options;
+  const { events, stops, seed, minutes, isShort } = options;
   const random = new SeededRandom(seed);
   const hopeless = site.sortsErrors ? await HopelessTenant.start() : undefined;
   const begin = (name: string): Promise<Part> => {
@@ -135,13 +145,14 @@ async function playDay(site: Site, options: Options, report: Report): Promise<vo
   if (!isShort) await morning.playBurst((bursts) => bursts.hugeDocument());
   report.add(await morning.end());
   let rounds = 0;
-  for (; rounds === 0 || process.uptime() < minutes * 60; rounds++) {
+  for (; rounds === 0 || (events.length > 0 && process.uptime() < minutes * 60); rounds++) {
     for (const event of events) {
       await event.prepare?.(site);
       report.add(await (await begin(event.name)).playEvent(event));
     }
   }
   if (rounds >= MEMORY_ROUNDS_MIN) report.checkMemory();
+  for (const stop of stops) report.add(await (await begin(stop.name)).playStop(stop));
   const evening = await begin("evening");
   await evening.playBurst((bursts) => bursts.contracts(signContract, contracts));
   report.add(await evening.end());

@@ -253,6 +253,19 @@ export class Site {
     };
   }
 
+  /** Ends all nodes at once. This excuses no repeat, so no step should be running. */
+  async stopAll(signal: "SIGKILL" | "SIGTERM"): Promise<void> {
+    const { cluster } = this;
+    this.hasLostNode = true;
+    if (signal === "SIGTERM") await cluster.stop();
+    else for (const node of cluster.nodes) signalMachine(node.process, signal);
+    await Promise.all(cluster.nodes.map(({ index }) => cluster.exited(index)));
+  }
+
+  startAll(): void {
+    for (const { index } of this.cluster.nodes) this.cluster.startNode(index);
+  }
+
   /** Counts a node as lost and crashed, until the returned function is called. */
   noteOutage({ name }: ClusterNode, spared = {}): () => void {
     this.hasLostNode = true;
@@ -275,6 +288,18 @@ export class Site {
       crash.upMs = Date.now();
       await worker.start();
     };
+  }
+
+  /** Returns the ids of all paused calls. */
+  async listPaused(): Promise<readonly string[]> {
+    const json = "application/json";
+    const answer = await fetch("http://stet:9070/query", {
+      method: "POST",
+      headers: { ...bearer(this.tokens?.admin), "content-type": json, accept: json },
+      body: JSON.stringify({ query: "SELECT id FROM sys_invocation WHERE status = 'paused'" }),
+    });
+    if (!answer.ok) throw new Error(`The query has failed: ${await answer.text()}`);
+    return ((await answer.json()) as { rows: { id: string }[] }).rows.map(({ id }) => id);
   }
 
   /** Runs the command `stet`, as an operator does. */

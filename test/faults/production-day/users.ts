@@ -129,6 +129,15 @@ export async function chat(user: User, sizes: readonly number[]): Promise<void> 
   }
 }
 
+/** Continues a chat whose only turn so far has saved this many bytes. */
+export function resumeChat(user: User, bytes: number): Promise<void> {
+  const name = `${user.name}.1`;
+  const expected = digest(padWithNoise("", bytes, `${user.name}.0`));
+  return user.client.track(name, ["reply"], async () =>
+    same(await invoke({ ...user, name }, `Chat/${user.name}/turn`, { bytes }), expected),
+  );
+}
+
 /** Uploads a document, whose pages fan out into calls of their own, and gets it back. */
 export function upload(user: User, bytes: number, pages: number): Promise<void> {
   const text = padWithNoise("", bytes, user.name);

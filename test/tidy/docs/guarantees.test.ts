@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { EVENTS } from "../../faults/production-day/events.ts";
 import { FLEET_EVENTS } from "../../faults/production-day/fleet.ts";
 import { HALF_BROKEN } from "../../faults/production-day/half-broken.ts";
+import { STOPS } from "../../faults/production-day/stops.ts";
 import { ROOT } from "../source-files.ts";
 
 const GUIDE = "docs/guarantees.md";
@@ -52,7 +53,7 @@ test("every promise links a test", () => {
 });
 
 test("the table of faults has exactly the events of the production day", () => {
-  const events = [...EVENTS, ...FLEET_EVENTS, ...HALF_BROKEN].map(({ name }) => name);
+  const events = [...EVENTS, ...FLEET_EVENTS, ...HALF_BROKEN, ...STOPS].map(({ name }) => name);
 
   expect(captures(read(REFERENCE), /^\| `([\w-]+)` \|/gm)).toEqual(events);
 });
