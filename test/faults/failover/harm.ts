@@ -49,18 +49,9 @@ export function advanceClock(node: ClusterNode): Mend {
   return shiftClock(node, CLOCK_AHEAD_MS);
 }
 
-/** The wall clock is this far ahead, also after a restart. The cluster needs `isBreakable`. */
-export function shiftClock(node: ClusterNode, ms: number): Mend {
-  return control(node, `clock-ms ${ms}`);
-}
-
-/** Reads of the node's present files of large values fail. The cluster needs `isBreakable`. */
-export function failReads(node: ClusterNode): Mend {
-  const files = globSync(join(node.process.dataFolder, "db/**/*.blob"));
-  if (files.length === 0) throw new Error(`${node.name} has no file of large values yet`);
-  // A compaction may have deleted a file by now, so this command may fail for some.
-  spawnSync("chmod", ["+t", ...files]);
-  return control(node, "bad-reads 1");
+/** The wall clock is off by this much, also after a restart. The cluster needs `isBreakable`. */
+export function shiftClock(node: ClusterNode, offsetMs: number): Mend {
+  return control(node, `clock-ms ${offsetMs}`);
 }
 
 /** The link to the other nodes carries 128 kbit/s in each direction. */
@@ -119,6 +110,15 @@ export function flipBit({ name, process }: ClusterNode): void {
   readSync(file, byte, 0, 1, at);
   writeSync(file, Buffer.of(byte.readUint8() ^ 4), 0, 1, at);
   closeSync(file);
+}
+
+/** Reads of the node's present files of large values fail. The cluster needs `isBreakable`. */
+export function failReads(node: ClusterNode): Mend {
+  const files = globSync(join(node.process.dataFolder, "db/**/*.blob"));
+  if (files.length === 0) throw new Error(`${node.name} has no file of large values yet`);
+  // A compaction may have deleted a file by now, so this command may fail for some.
+  spawnSync("chmod", ["+t", ...files]);
+  return control(node, "bad-reads 1");
 }
 
 export function hasReplacedStore({ process }: ClusterNode): boolean {
