@@ -5,6 +5,7 @@ export const SIMULATION_KINDS = [
   "raft",
   "disasters",
   "recovery",
+  "cold-starts",
   "features",
   "backups",
   "subscriptions",

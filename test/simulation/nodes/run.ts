@@ -3,6 +3,7 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
+import { ColdStartSimulation } from "../cold-starts/cold-start-simulation.ts";
 import { FeatureSimulation } from "../features/feature-simulation.ts";
 import { ObjectSimulation } from "../objects/object-simulation.ts";
 import { FEATURES } from "../product/features/index.ts";
@@ -34,7 +35,8 @@ Options:
                  changes; product (or limits, or waits): about half of all features at once, and
                  whether each call that waits has a reason; streams: drafts of steps that
                  are retried, and their readers; objects: lists and expiry through changed
-                 settings, restores and resizes (default: nodes and raft)
+                 settings, restores and resizes; cold-starts: power cuts and long stops, with one
+                 or two faults present at the start (default: nodes and raft)
   --with FEATURE with --kind product: only the seeds that have this feature, such as restore
   --cover        print seeds of --kind product that combine every pair of features, and run none
   --whole        with --kind schedules: 1,000 schedules a minute for an hour, 20 a day for a year;
@@ -56,6 +58,7 @@ const MACHINE_KINDS = new Set([
   "nodes",
   "disasters",
   "recovery",
+  "cold-starts",
   "features",
   "backups",
   "subscriptions",
@@ -185,6 +188,7 @@ function simulationsOf(
     raft: (seed) => new RaftSimulation(seed).run(),
     disasters: (seed) => new DisasterSimulation(seed, disasterOf(seed), paired).run(),
     recovery: (seed) => new RecoverySimulation(seed, paired).run(),
+    "cold-starts": (seed) => new ColdStartSimulation(seed, paired).run(),
     features: (seed) => new FeatureSimulation(seed, paired).run(),
     backups: (seed) => new FeatureSimulation(seed, { ...paired, drills: 100 }).run(),
     subscriptions: (seed) => new SubscriptionSimulation(seed, paired).run(),

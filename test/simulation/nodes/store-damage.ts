@@ -12,6 +12,11 @@ export function damageStore({ storage }: SimServer, site: DamageSite): void {
   else storage.damage.push(stateOf(site));
 }
 
+/** Lets the disk fail each read of these partitions' state, as bad sectors do. */
+export function failReads({ storage }: SimServer, partitionIds: readonly number[]): void {
+  storage.damage.push(...partitionIds.map(stateOf));
+}
+
 const stateOf = (partitionId: number) => ({
   start: tablePrefix(partitionId, TABLES.state),
   end: tablePrefix(partitionId, TABLES.state + 1),
