@@ -62,7 +62,12 @@ const SHOWN_MAX = 600;
 const EXPLAINED: readonly (readonly [page: string, line: RegExp, reason: string])[] = [
   ["{failing}", /^\d+$/, "it goes on failing while the pages are opened"],
   ["{failing}", /^Last attempt$/, "the original forgets the last failure during a long wait"],
-  ["query-stats", /^(?:\d+|State)$/, "it counts what this very browser has asked"],
+  ["query-stats", /^\+?\d+$/, "it counts what this very browser has asked"],
+  [
+    "query-stats",
+    /^(?:\/ui\/.*|State|Workflows)(?: · Dialog)?$/,
+    "it names the pages that were open while the browser polled",
+  ],
 ];
 
 async function main(): Promise<number> {
