@@ -100,7 +100,7 @@ type Stream = ClientDuplexStream<Buffer, Buffer>;
  * Sends the records, and resolves when all are durable or refused. Retries unavailable servers
  * indefinitely, and also full limits if there is no `onRefused`.
  * @throws Error if a record is refused for good and there is no `onRefused`, or if the whole stream
- *   is refused
+ *   is refused, as after a break that may have outlasted the idempotency retention of a record
  */
 export async function ingest(options: IngestOptions): Promise<void> {
   await loadProtobufCodecs();
@@ -122,6 +122,10 @@ interface Sent {
    * this entry then only waits until the earlier records are confirmed.
    */
   message: Buffer | undefined;
+  /** The wall time of its last write to a stream. */
+  writtenAtMs?: number;
+  /** The time of the first write that a node may have accepted without saying so. */
+  doubtedSinceMs?: number | undefined;
 }
 
 /** Runs one `ingest`: `read` fills a window of unconfirmed records, while `connect` sends them. */
@@ -224,7 +228,7 @@ class Sender {
   /** Handles a stream's error: fails the ingestion unless reconnecting can help. */
   #handleError(error: ServiceError): void {
     try {
-      if (FINAL.includes(error.code)) throw error;
+      if (FINAL.includes(error.code) || hasCode(error, "RETRY_TOO_LATE")) throw error;
       else if (hasCode(error, "PAYLOAD_TOO_LARGE")) this.#refuseLargest();
       else if (hasCode(error, LIMIT_EXCEEDED)) this.#waitForLimit(error);
       else this.#options.onRetry?.(error);
@@ -268,11 +272,16 @@ class Sender {
    */
   async #send(address: string): Promise<ServiceError | undefined> {
     const client = new Client(address, credentials.createInsecure(), KEEPALIVE);
+    let hasConnected = false;
+    client.waitForReady(Infinity, (failure) => {
+      hasConnected = failure === undefined;
+    });
     const plain = (message: Buffer): Buffer => message;
     const metadata = new Metadata();
     const { token, onRefused } = this.#options;
     if (onRefused === undefined) metadata.set("stet-end-at-limit", "true");
     if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
+    this.#addRetryAge(metadata);
     const stream: Stream = client.makeBidiStreamRequest(PATH, plain, plain, metadata);
     const ended = new Promise<ServiceError | undefined>((resolve) => {
       stream.on("data", (message: Buffer) => this.#confirm(message));
@@ -286,14 +295,29 @@ class Sender {
     this.#endIfDone();
     const error = await ended;
     this.#stream = undefined;
+    // A stream that a limit ends has named what is durable.
+    if (hasConnected && !(error && hasCode(error, LIMIT_EXCEEDED)))
+      for (const sent of this.#unconfirmed.slice(0, this.#writtenCount))
+        sent.doubtedSinceMs ??= sent.writtenAtMs;
     client.close();
     return error;
   }
 
+  /** Lets the node refuse a record that may have run, and whose retention may have passed. */
+  #addRetryAge(metadata: Metadata): void {
+    const doubted = this.#unconfirmed.filter((it) => it.message && it.doubtedSinceMs !== undefined);
+    const sinceMs = doubted[0]?.doubtedSinceMs;
+    if (sinceMs === undefined) return;
+    metadata.set("stet-retry-age", String(Math.max(0, Date.now() - sinceMs)));
+    metadata.set("stet-retried-offset", String(doubted.at(-1)?.offset));
+  }
+
   #write(): void {
     while (this.#writtenCount < Math.min(this.#unconfirmed.length, this.#inFlightMax)) {
-      const message = this.#unconfirmed[this.#writtenCount++]?.message;
-      if (message !== undefined) this.#stream?.write(message);
+      const sent = this.#unconfirmed[this.#writtenCount++];
+      if (sent?.message === undefined) continue;
+      sent.writtenAtMs = Date.now();
+      this.#stream?.write(sent.message);
     }
   }
 

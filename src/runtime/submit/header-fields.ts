@@ -62,6 +62,7 @@ export function buildHandlerHeaders(
       case "idempotency-expires":
       case "stet-leaders":
       case "stet-retry-age":
+      case "stet-retried-offset":
       // Callers may not set these two headers, which Stet adds to the calls that schedules make.
       case "stet-schedule":
       case "stet-due":

@@ -1,6 +1,11 @@
 // The real client retries against a real node, whose first answer gets lost.
+import { once } from "node:events";
+import { type AddressInfo, createServer, connect as dial } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { eventually } from "#fixtures/eventually";
+import { findFreePorts } from "#fixtures/free-ports";
+import { ingest } from "#libraries/client/index";
 import { connect } from "#libraries/page/index";
 import { TestServer } from "#libraries/testing/index";
 
@@ -87,4 +92,39 @@ test.each([
   ["call", "1s", 400],
 ])("under a day's retention, an unknown %s of the age %s gets %i", async (verb, age, status) => {
   expect((await post(verb, `${verb} ${age}`, age)).status).toBe(status);
+});
+
+/** The first address passes on no answer after the node's first bytes, and closes after the run. */
+async function ingestThroughBreak(service: string, name: string): Promise<void> {
+  const { host, hostname, port } = new URL(server.baseUrl());
+  await using proxy = createServer((client) => {
+    const node = dial(Number(port), hostname);
+    for (const socket of [client, node]) socket.on("error", () => undefined);
+    client.pipe(node).once("data", (settings) => client.write(settings));
+    const url = `${server.baseUrl()}/restate/invocation/${service}/pay/${name}/attach`;
+    void eventually(() => expect(countOf(name)).toBe(1))
+      .then(() => fetch(url))
+      .finally(() => [client.destroy(), node.destroy()]);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const to = [`127.0.0.1:${(proxy.address() as AddressInfo).port}`, host];
+  const records = [{ offset: 0, service, handler: "pay", input: name, idempotencyKey: name }];
+  await ingest({ to, producer: name, records });
+}
+
+test("ingest resends a record within its retention, and ends rather than resend it later", async () => {
+  await ingestThroughBreak("Kept", "resent");
+  await expect(ingestThroughBreak("Unkept", "doubted")).rejects.toThrow("may have run");
+
+  expect(["resent", "doubted"].map(countOf)).toEqual([1, 1]);
+});
+
+test("ingest sends a record without a retention that has reached no node", async () => {
+  const [unused] = await findFreePorts(1);
+  const to = [`127.0.0.1:${unused}`, new URL(server.baseUrl()).host];
+  const records = [{ offset: 0, service: "Unkept", handler: "pay", input: "unsent" }];
+
+  await ingest({ to, producer: "unsent", records });
+
+  await eventually(() => expect(countOf("unsent")).toBe(1));
 });

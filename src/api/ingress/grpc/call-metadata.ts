@@ -16,6 +16,8 @@ export const CALL_METADATA_NAMES = {
   idempotencyKey: "idempotency-key",
   /** With any value except "false", a full limit ends an `Ingest` stream instead of one record. */
   endAtLimit: "stet-end-at-limit",
+  /** The last offset of an `Ingest` stream to which `stet-retry-age` applies. */
+  retriedOffset: "stet-retried-offset",
 } as const;
 
 /**

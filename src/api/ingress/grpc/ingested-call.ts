@@ -8,11 +8,14 @@ import {
   submitCall,
 } from "#runtime/submit/enter-call";
 import { orderKeyOf, type RefusedRecord, refusedRecord } from "#runtime/submit/enter-record";
+import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { RecordGate, withRecordPosition } from "#runtime/submit/record-gate";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
+import { isLateRetry, joinEarlierTry } from "../http/late-retry.ts";
+import { CALL_METADATA_NAMES } from "./call-metadata.ts";
 import { buildCallContent, type ResolvedGrpcCall } from "./invoke-handler.ts";
 
 /**
@@ -28,10 +31,14 @@ export class IngestedRecordSubmitter {
   readonly #stream: Pick<RecordStream<unknown>, "add" | "drain">;
   readonly #source: IngestionRequest;
   readonly #gate: RecordGate;
+  /** If the request has no such number, its `stet-retry-age` applies to all records. */
+  readonly #retriedOffset: number;
 
   constructor(stream: Pick<RecordStream<unknown>, "add" | "drain">, source: IngestionRequest) {
     this.#stream = stream;
     this.#source = source;
+    const { headers } = source.request.exchange;
+    this.#retriedOffset = Number(findHeader(headers, CALL_METADATA_NAMES.retriedOffset));
     const { leaders, clock } = source.environment;
     this.#gate = new RecordGate(leaders, clock, { mayReuseOffsets: true });
   }
@@ -69,7 +76,11 @@ export class IngestedRecordSubmitter {
       command.request,
       gate.admit(command.request, producer, offset),
     );
-    const send = () => submitCall({ ...command, request }, environment);
+    const isLate = !(offset > this.#retriedOffset) && isLateRetry(outer.exchange.headers, command);
+    const send = () =>
+      isLate
+        ? joinEarlierTry(command, environment, undefined)
+        : submitCall({ ...command, request }, environment);
     const enter = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
     const submit = () => enter().then((reply) => requireSubmitted(reply));
     const byteCount = call.payload.length;
