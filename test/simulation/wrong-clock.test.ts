@@ -146,7 +146,7 @@ test.for([WEEK, -WEEK])(
   },
 );
 
-test("a node whose clock jumps back beside a dead node is the only one that is blamed", async () => {
+test("a node whose clock jumps back beside a dead node is the only one blamed", async () => {
   const { world, cluster, sick } = await start(3);
   const [dead, sound] = cluster.servers.filter((server) => server !== sick);
   dead?.crash();
