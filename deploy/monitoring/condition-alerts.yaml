@@ -169,14 +169,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.node_name }}: Running calls repeatedly lose their connection, as when their worker crashes"
-          description: "Look in the workers' logs for crashes and a lack of memory, and at the timeouts of proxies. Stet retries the calls at different times, and pauses one that causes the crashes"
+          description: "Look in the workers' logs for crashes and a lack of memory, and at the timeouts of proxies. Stet retries the calls at different times, and names those that it keeps losing"
       - alert: StetInvocationCrashesWorker
         expr: max by (cluster_name, node_name) (stet_condition{code="INVOCATION_CRASHES_WORKER"}) > 0
         for: 0s
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node_name }}: Stet has paused invocations that crash their worker"
-          description: 'Correct the handler or give the worker more memory, and run "stet invocations resume ID", or end the invocation with "stet invocations kill ID"'
+          summary: "{{ $labels.node_name }}: These invocations keep losing their worker, and may crash it"
+          description: 'Correct the handler or give the worker more memory, and run "stet invocations resume ID", or stop its retries with "stet invocations pause ID" or "stet invocations kill ID"'
       - alert: StetDeploymentRefuses
         expr: max by (cluster_name, node_name) (stet_condition{code="DEPLOYMENT_REFUSES"}) > 0
         for: 1m
