@@ -89,6 +89,7 @@ export class RecoverySimulation {
     await this.#world.runFor(NOTICE_MS);
     if (!isMetadataLed(this.#cluster.servers)) await this.#recoverMetadata();
     const recovered = await this.#recoverPartitions();
+    await this.#unfreeze();
     await this.#settled(new Set(this.#living.map(({ firstName }) => firstName)).size);
     return this.#report(recovered);
   }
@@ -130,8 +131,16 @@ export class RecoverySimulation {
       if (this.#random.oneIn(3)) continue;
       const nodes = nodeIds.filter(() => this.#random.oneIn(2)).slice(0, 3);
       if (nodes.length === 0) continue;
-      const request = { partitionId, nodes, isFrozen: false };
+      // Only a frozen placement may have too few replicas.
+      const request = { partitionId, nodes, isFrozen: nodes.length < COPIES };
       this.#ask("partitions.placement", request).catch(() => undefined);
+    }
+  }
+
+  async #unfreeze(): Promise<void> {
+    for (const partitionId of this.#cluster.partitionIds) {
+      const request = { partitionId, isFrozen: false };
+      await this.#world.settle(this.#ask("partitions.placement", request), START_MS);
     }
   }
 
