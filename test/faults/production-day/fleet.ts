@@ -24,8 +24,8 @@ const SHARED_MS_MAX = 60_000;
 const ROLL_PAUSE_MS = 3_000;
 /** The nodes get the first time to notice a sick worker. Its calls are counted in the second. */
 const [NOTICE_MS, SICK_MS] = [10_000, 30_000];
-/** Health names a call after its fifth loss. It has waited up to 60, 120 and 240 s by then. */
-const NAMED_MS_MAX = 540_000;
+/** Health names a call after its fifth loss. Its random waits add up to at most 98 s by then. */
+const NAMED_MS_MAX = 240_000;
 const INNOCENT_MS_MAX = 900_000;
 
 /** Each finding is a sentence on something that is wrong. */
