@@ -278,7 +278,8 @@ function failingReads(): DayEvent {
     async strike({ site, client, expect, note }) {
       const node = nodeOf(site);
       await site.involve(node);
-      expect(damageOf(node));
+      // A replica that meets the error stops, and health says so.
+      expect(damageOf(node, new RegExp(`"${node.name}"\\).*Input/output error`)));
       // The node restarts itself for the repair.
       const endOutage = site.noteOutage(node);
       const mend = harm.failReads(node);
@@ -305,10 +306,10 @@ function failingReads(): DayEvent {
   };
 }
 
-function damageOf({ name }: ClusterNode): Diagnosis {
+function damageOf({ name }: ClusterNode, ...more: readonly RegExp[]): Diagnosis {
   return {
     cause: new RegExp(`"${name}"\\).*(?:store is damaged|damaged store)`),
-    effects: either(anyOf(downOf(name)), BEHIND),
+    effects: either(anyOf(downOf(name)), BEHIND, ...more),
   };
 }
 
