@@ -123,7 +123,7 @@ async function startWithWrongClock(site: Site, counters: Counters): Promise<Find
   return mistake === false ? findings : [...findings, mistake];
 }
 
-/** Has two counters in each partition. A call that is lost, doubled or early changes their counts. */
+/** Has two counters in each partition. A lost, doubled or early call changes their counts. */
 class Counters {
   readonly #client: Client;
   readonly #note: (text: string) => void;
