@@ -5,6 +5,8 @@
  * key layout (first byte below `0xff`) and for durability: a write is durable after `flush`, and
  * until then only a replay of the log restores it.
  */
+
+export { isDiskFull, isStoreFailure, StoreFailure } from "#base/store-failure";
 export { withCompression } from "./compressing-engine.ts";
 export type { EngineStatistics } from "./engine-statistics.ts";
 export {
@@ -20,6 +22,5 @@ export {
 export { MemoryEngine } from "./memory-engine.ts";
 export { openRocksDbEngine, openRocksDbReader, type RocksDbOptions } from "./rocksdb-engine.ts";
 export { SortedRows } from "./sorted-rows.ts";
-export { isDiskFull, isStoreFailure, StoreFailure } from "./store-failure.ts";
 export { watchReads } from "./watched-engine.ts";
 export { WriteBatch } from "./write-batch.ts";

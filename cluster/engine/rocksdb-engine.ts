@@ -2,6 +2,7 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 
 import { assert } from "#base/assert";
 import { errorMessage } from "#base/error-message";
+import { isDiskFull, StoreFailure } from "#base/store-failure";
 import { BlobReclaimer, type CompactableSession } from "./blob-reclaimer.ts";
 import { withCompression, withDecompression } from "./compressing-engine.ts";
 import { type EngineStatistics, parseRocksDbStatistics } from "./engine-statistics.ts";
@@ -17,7 +18,6 @@ import {
 } from "./key-value-engine.ts";
 import { loadRocksDbBinding } from "./native-binding.ts";
 import { ReopeningStore } from "./reopening-store.ts";
-import { isDiskFull, StoreFailure } from "./store-failure.ts";
 import { BATCH_DELETE, BATCH_PUT, type WriteBatch } from "./write-batch.ts";
 
 /** Memory and table settings. All other settings keep the defaults of the RocksDB binding. */

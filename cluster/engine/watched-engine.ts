@@ -1,3 +1,4 @@
+import { StoreFailure } from "#base/store-failure";
 import type {
   KeyRange,
   KeyValueEngine,
@@ -6,7 +7,6 @@ import type {
   KeyValueSnapshot,
   ScanOptions,
 } from "./key-value-engine.ts";
-import { StoreFailure } from "./store-failure.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 /**

@@ -115,6 +115,7 @@ const ADMIN_WAIT_MS = 500;
  * clocks, disks and network.
  */
 export async function startNode(given: NodeOptions): Promise<RunningNode> {
+  if (given.trustsClock) given.logger.warn("Omit --unsafe-trust-clock from later starts");
   const clocks = new PeerClocks(given.world.clock, given);
   const options = { ...given, world: { ...given.world, clock: clocks.guarded } };
   const tracer = await openTracing(options);

@@ -4,8 +4,8 @@ import { expect, test } from "vitest";
 
 import { RecoverySimulation } from "./nodes/recovery-simulation.ts";
 
-/** In the last one, a replica is left that is about to join and has nothing yet. */
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 16];
+/** In seed 16, a replica is left that is about to join and has nothing yet. */
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 120356543];
 
 test("what is left of a partition works again, however often its recovery is interrupted", async () => {
   let [recovered, interruptions] = [0, 0];
@@ -19,7 +19,7 @@ test("what is left of a partition works again, however often its recovery is int
   expect(interruptions).toBeGreaterThan(SEEDS.length);
 });
 
-test.each([120356485, 120356543, 120356559])(
+test.each([120356485, 120356559])(
   "the other partitions are recovered when one has just moved to the lost machines (seed %i)",
   async (seed) => {
     const { gone, recovered } = await new RecoverySimulation(seed).run();

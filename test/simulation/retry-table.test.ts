@@ -85,7 +85,7 @@ test("an outage leaves nothing in memory and little in the log, also after a fai
   const [triedBefore, loggedBefore] = [deployment.attemptCount, logged()];
   await world.runFor(MINUTE);
 
-  // A hundred calls make their retries, and two that fail together may both count the other as gone.
+  // A hundred calls make their retries, and a few more if some were under way at the count.
   const tried = deployment.attemptCount - triedBefore;
   expect(tried).toBeGreaterThan(10);
   expect(tried).toBeLessThanOrEqual(102);

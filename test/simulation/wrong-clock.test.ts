@@ -133,8 +133,7 @@ test.for([WEEK, -WEEK])(
     await world.runFor(8_000);
     sick.start();
     await world.runFor(8_000);
-    const offsetsMs = sound.map(({ host }) => Math.round((host?.nowMs() ?? 0) - world.wallMs));
-    expect([sick.isOpen, offsetsMs]).toEqual([false, [0, 0]]);
+    expect([sick, ...sound].map(({ isOpen }) => isOpen)).toEqual([false, false, false]);
 
     cluster.startAll();
     await world.runUntil(() => sick.host !== undefined, 30_000, "a start");

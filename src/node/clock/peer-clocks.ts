@@ -2,11 +2,8 @@ import type { Clock } from "#base/clock";
 import { type ClockComparer, type Membership, machineOf, type ReceivedPing } from "#cluster";
 import { describeUnknownTime } from "../health/clock-conditions.ts";
 import type { NodeOptions } from "../options.ts";
-import type { ClockWitnesses } from "./choose-time.ts";
+import { CLOCK_TOLERANCE_MS, type ClockWitnesses } from "./choose-time.ts";
 import { GuardedClock } from "./guarded-clock.ts";
-
-/** The assumed round trip of a connection's first ping, which echoes none. */
-const FIRST_PING_MS = 10_000;
 
 /** Collects the clocks that other nodes send with their pings, and guards this node's with them. */
 export class PeerClocks implements ClockComparer {
@@ -50,14 +47,17 @@ export class PeerClocks implements ClockComparer {
       .filter((node) => node.storageState !== "gone" && !this.#lostNodes.includes(node.nodeId));
     const machines = Map.groupBy(members, machineOf);
     machines.delete(machineOf(this.#membership.self));
+    const ownMs = this.#wall.nowMs() - this.#wall.monotonicMs();
     const readings = [...machines].flatMap(([name, nodes]) => {
       const heard = nodes.flatMap((node) => (node.isAlive && this.#heard.get(node.nodeId)) || []);
       const [newest] = heard.sort((left, right) => right.atMs - left.atMs);
       if (newest !== undefined && newest.ping.vitals === undefined) machines.delete(name);
       if (newest?.ping.vitals === undefined) return [];
       const { wallMs, isClockConfirmed: isConfirmed = false } = newest.ping.vitals;
-      const errorMs = newest.ping.rttMs ?? FIRST_PING_MS;
-      return { name, originMs: wallMs - newest.atMs, errorMs, isConfirmed };
+      const [originMs, { rttMs }] = [wallMs - newest.atMs, newest.ping];
+      // A connection's first ping has no round trip, so a difference may be its delay.
+      if (rttMs === undefined && Math.abs(originMs - ownMs) > CLOCK_TOLERANCE_MS) return [];
+      return { name, originMs, errorMs: rttMs ?? 0, isConfirmed };
     });
     return { machineCount: machines.size + 1, readings };
   }

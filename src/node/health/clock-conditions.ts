@@ -32,7 +32,8 @@ export function describeUnknownTime(
   return (
     `for clocks that agree. This machine has ${print(wall.nowMs())}, ` +
     `${others.join(", ") || "no other answers"}, and the newest time in the log is ` +
-    `${loggedMs.length > 0 ? print(Math.max(...loggedMs)) : "unknown"}. Set the wrong clock, ` +
-    "start another machine, or restart one whose clock is right with --unsafe-trust-clock"
+    `${loggedMs.length > 0 ? print(Math.max(...loggedMs)) : "unknown"}. Start another ` +
+    "machine, or correct a wrong clock. If you cannot, restart a node whose clock is right with " +
+    "--unsafe-trust-clock"
   );
 }

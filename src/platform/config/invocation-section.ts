@@ -20,7 +20,8 @@ const retryPolicySchema = z.strictObject({
     .default(60_000)
     .describe(
       "Longest delay between two attempts. After you repair a service, its invocations resume " +
-        "within this time. With the default intervals, the end of an outage starts them earlier.",
+        "within this time, unless they kept losing their worker. With the default intervals, " +
+        "the end of an outage starts them earlier.",
     ),
   "on-max-attempts": choice(["pause", "kill"])
     .default("pause")

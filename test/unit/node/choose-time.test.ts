@@ -38,8 +38,11 @@ test.for<Row>([
   ["follows its clock for a second when alone", 3, 1_000, sure(0), [], sure(1_000)],
   ["ignores a larger jump when alone", 3, 1_001, sure(0), [], sure(0)],
   ["of five ignores a jump of two", 5, DAY, sure(0), [AHEAD], sure(0)],
-  ["of five takes the time on which all that are up agree", 5, 0, NONE, [RIGHT], RIGHT],
-  ["of five keeps that when a wrong clock comes", 5, 0, RIGHT, [RIGHT, BEHIND], RIGHT],
+  ["of five waits if only two are up", 5, 0, NONE, [RIGHT], NONE],
+  ["of seven takes the time of all three that are up", 7, 0, NONE, [RIGHT, RIGHT], RIGHT],
+  ["of seven waits if a fourth differs", 7, 0, NONE, [RIGHT, RIGHT, BEHIND], NONE],
+  ["of seven ignores a jump of three", 7, DAY, sure(0), [AHEAD, AHEAD], sure(0)],
+  ["of seven keeps its time when a wrong clock comes", 7, 0, RIGHT, [RIGHT, RIGHT, BEHIND], RIGHT],
   ["of five waits beside a right and a wrong clock", 5, 0, NONE, [RIGHT, BEHIND], NONE],
   ["of five waits if two contradict it", 5, -DAY, NONE, [RIGHT, RIGHT], NONE],
 ])("a node %s", ([, machineCount, ownMs, before, others, chosen]) => {

@@ -1,4 +1,5 @@
 import { errorMessage } from "#base/error-message";
+import { isStoreFailure } from "#base/store-failure";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { type Attempt, createAttempt, type ResolveCommand } from "../attempt/attempt.ts";
@@ -138,7 +139,7 @@ export class AttemptStarter {
     if (!planned.ok) {
       if (planned.retryPolicy !== undefined) active.retryPolicy = planned.retryPolicy;
       this.#parts.onFailed(active, {
-        origin: "registry",
+        origin: "start",
         cause: planned.cause,
         neverStarted: true,
       });
@@ -276,8 +277,8 @@ export class AttemptStarter {
     active.stream?.close();
     active.stream = undefined;
     const cause = attemptFailureOf("RT0006", `error when starting the attempt: ${message}`);
-    // With a stream, the reads have succeeded, and the deployment's settings are at fault.
-    const origin = neverStarted ? "node" : "registry";
+    // Another node would meet any other error too, so the policy has to end that.
+    const origin = isStoreFailure(error) ? "node" : "start";
     this.#parts.onFailed(active, { origin, cause, neverStarted });
   }
 }

@@ -88,7 +88,7 @@ function uncounted({ retry, failed, verdict }: FailureFacts): Retry {
 function applyPolicy(free: Retry, facts: FailureFacts): Decision {
   const { failed, policy, verdict, deployment, nowMs, random } = facts;
   // SDKs count the retries of a step by this, so only an attempt with a request raises it.
-  const failuresSinceEntry = free.failuresSinceEntry + (failed.origin === "registry" ? 0 : 1);
+  const failuresSinceEntry = free.failuresSinceEntry + (failed.origin === "start" ? 0 : 1);
   const delayMsMin = verdict.delayMs ?? 0;
   if (failed.retryDelayMs !== undefined) {
     const requestedMs = Math.max(failed.retryDelayMs, delayMsMin);
@@ -125,11 +125,14 @@ function countSkipped(facts: FailureFacts): number {
 }
 
 function decideInOutage(delayMs: number, retry: Retry, facts: FailureFacts): Decision {
-  const { policy, isCrowded, isLimited, nowMs } = facts;
+  const { failed, policy, isCrowded, isLimited, nowMs } = facts;
   const [isDefault, isLong] = [hasDefaultDelays(policy), delayMs >= LONG_BACKOFF_MS];
   // With delays that the user chose, only a retry skips, which has already served its delay.
+  // Behind a proxy its handler may have run, so a long delay stays.
+  const isBrief = failed.neverStarted || policy.maxIntervalMs <= DEFAULT_RETRY_POLICY.maxIntervalMs;
+  const maySkip = isDefault || (retry.failuresSinceEntry > 1 && isBrief);
   // A call that freed its slots at once would let the limit's whole queue run into the outage.
-  if (isCrowded && (isDefault || retry.failuresSinceEntry > 1) && (isLong || !isLimited)) {
+  if (isCrowded && maySkip && (isLong || !isLimited)) {
     const { count, durationMs } = skipAttempts(policy, retry.budgetUsed);
     const totalMs = Math.ceil(delayMs + durationMs);
     const skipped = { count, sinceMs: Math.floor(nowMs), untilMs: Math.floor(nowMs) + totalMs };

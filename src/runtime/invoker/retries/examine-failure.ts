@@ -13,13 +13,13 @@ const REPLAY_MS_MAX = 2_000;
 export interface FailedAttempt {
   /**
    * - `node`: this node could not read the invocation.
-   * - `registry`: no deployment can run it.
+   * - `start`: no request could be made, as when no deployment has the handler.
    * - `test`: the test server has cut the connection.
    * - `connect`: no connection could be opened.
    * - `path`: the connection or a proxy has failed.
    * - `handler`: the deployment has responded with a failure, or has timed out.
    */
-  readonly origin: "node" | "registry" | "test" | "connect" | "path" | "handler";
+  readonly origin: "node" | "start" | "test" | "connect" | "path" | "handler";
   readonly cause: AttemptFailure;
   /** True if the handler cannot have run, so no limit charges for the attempt. */
   readonly neverStarted: boolean;

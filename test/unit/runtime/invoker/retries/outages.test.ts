@@ -1,6 +1,7 @@
 // Method: an invoker with a hand-driven clock, which keeps all retries in memory, as it does before
 // the format stores them. `simulation/retry-table.test.ts` has the same outages with a store.
 import { expect, test } from "vitest";
+import { StoreFailure } from "#engine";
 import { Outages } from "#runtime/invoker/retries/outages";
 import { DEFAULT_RETRY_POLICY } from "#runtime/invoker/retries/retry-policy";
 import { DEPLOYMENT, type FakeStream, OBJECT, OTHER_DEPLOYMENT } from "../fake-node.ts";
@@ -154,7 +155,7 @@ test("a slow deployment does not hold up the recovery of another", () => {
   expect(outage.take()).toHaveLength(128);
 });
 
-test("an early attempt that is refused changes no count, and not the time of the retry", () => {
+test("an early attempt that is refused changes no count and no time, and the next waits a second", () => {
   const outage = Outage.large(300, 4);
   const times = () => outage.ids.map((id) => outage.node.invoker.status(id)?.nextRetryAtMs);
   const before = times();
@@ -162,6 +163,9 @@ test("an early attempt that is refused changes no count, and not the time of the
   outage.comeBack();
 
   expect([outage.stayDown(50), times()]).toEqual([128, before]);
+  outage.comeBack();
+  expect(outage.stayDown(850)).toBe(0);
+  outage.stayDown(100);
   outage.comeBack();
   expect(startOf(outage.node).retryCountSinceLastStoredEntry).toBe(2);
 });
@@ -258,4 +262,18 @@ test.each([
   outage.comeBack();
 
   expect(outage.take()).toHaveLength(count);
+});
+
+test.each([
+  [new StoreFailure("Input/output error"), 0],
+  [new Error("a defect"), 1],
+])("under a policy of one attempt, a start that fails with %s pauses %i", (error, count) => {
+  const outage = new Outage(0, 1);
+  outage.node.readState = () => {
+    throw error;
+  };
+
+  outage.node.invoke(OBJECT);
+
+  expect([outage.node.reports.length, pausedIn(outage)]).toEqual([1, count]);
 });

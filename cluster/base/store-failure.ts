@@ -1,4 +1,4 @@
-import { errorMessage } from "#base/error-message";
+import { errorMessage } from "./error-message.ts";
 
 const NO_SPACE = /ENOSPC|EDQUOT|No space left on device|Disk quota exceeded/;
 
