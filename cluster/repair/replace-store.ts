@@ -10,6 +10,7 @@ import { LogStore } from "../log-store/log-store.ts";
 import type { DataDirectory } from "../membership/data-directory.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { indexMinOf } from "./image-exchange.ts";
+import { throwIfRefused } from "./refused-store.ts";
 import type { LostReplica, RepairRecordFile } from "./repair-record.ts";
 
 export interface ReplaceStoreOptions {
@@ -200,6 +201,21 @@ export async function noteSwapBack(parts: ReplaceStoreOptions): Promise<void> {
     lost: replicas.map(({ group, replicaId }) => ({ group, replicaId })),
     replacements: replacements.slice(0, -1),
   });
+}
+
+/** Opens the node's store. Returns `undefined` if that fails, unless `throwIfRefused` throws. */
+export function tryOpenStore({
+  open,
+  directory: { enginePath },
+}: ReplaceStoreOptions): Promise<KeyValueEngine | undefined> {
+  return open(enginePath).catch((error: unknown) => void throwIfRefused(error, enginePath));
+}
+
+/** Throws if an unfinished new store may be the work of a process that is still running. */
+export async function requireDraftAbandoned(parts: ReplaceStoreOptions): Promise<void> {
+  const { repair, directory, file } = parts;
+  if (file.record.isSwapping || !repair.hasFolder(draftPathOf(directory))) return;
+  await (await tryOpenStore(parts))?.close().catch(() => undefined);
 }
 
 /** False if not even an empty store opens. The machine is then at fault, and not the files. */

@@ -15,6 +15,7 @@ import type { ClusterDocuments } from "../placement/cluster-documents.ts";
 import { findPlacement } from "../placement/placement-table.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { ImageExchange, NO_REPLICA } from "./image-exchange.ts";
+import { throwIfRefused } from "./refused-store.ts";
 import { type LostReplica, type RepairRecord, RepairRecordFile } from "./repair-record.ts";
 import {
   canOpenEmptyStore,
@@ -25,6 +26,7 @@ import {
   noteSwapBack,
   REPLACEMENTS_PERIOD_MS,
   type ReplaceStoreOptions,
+  requireDraftAbandoned,
   storedReplicasOf,
   writeNewStore,
 } from "./replace-store.ts";
@@ -89,7 +91,8 @@ export class StoreRepair {
   /**
    * Opens the store, after replacing it if it is damaged and that loses nothing.
    * @param connect is called only if the node has to ask its peers first
-   * @throws ClusterError `STORE_CORRUPTED` if it can be neither opened nor replaced
+   * @throws ClusterError `STORE_CORRUPTED` if it can be neither opened nor replaced, and
+   *   `DATA_DIRECTORY_LOCKED` if another process has it open
    */
   async openEngine(
     factory: EngineFactory,
@@ -103,10 +106,12 @@ export class StoreRepair {
     const open = async (path: string) =>
       watchReads(await factory(path, { onDamage, format }), onDamage);
     const parts = { options, repair, directory, file, open };
+    await requireDraftAbandoned(parts);
     finishSwap(parts);
     await noteSwapBack(parts);
     let { damage } = file.record;
     let engine = await open(directory.enginePath).catch(async (error: unknown) => {
+      throwIfRefused(error, directory.enginePath);
       const mayBeDamage = directory.identity.isProvisioned && !isDiskFull(error);
       if (!mayBeDamage || !(await canOpenEmptyStore(parts))) throw error;
       damage = errorMessage(error);

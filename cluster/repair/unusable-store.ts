@@ -1,7 +1,10 @@
 /** Lets a node that cannot run on its store ask its peers before it gives up any replica. */
 import { sleep } from "#async/sleep";
+import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { NodeTransport } from "#transport";
+import type { NodeInfo } from "../membership/membership.ts";
+import { resolveNodeAddresses } from "../membership/shared-name.ts";
 import { requestNodeReports } from "../placement/controller.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { findImageSource, type ImageSource } from "./image-exchange.ts";
@@ -10,6 +13,7 @@ import {
   type ReplaceStoreOptions,
   readStoredReplicas,
   type StoredReplica,
+  tryOpenStore,
 } from "./replace-store.ts";
 import { ReplacementCheck } from "./replacement-check.ts";
 
@@ -29,6 +33,9 @@ export type PeersAnswer =
 
 /** The pause between two rounds doubles. The first is short, since peers need time to connect. */
 const PAUSE_MS = { first: 250, max: 8_000 } as const;
+const SEED_TIMEOUT_MS = 5_000;
+const NO_CONTACT =
+  "This node reaches no other: start them, or name a running one in metadata-client.addresses";
 
 /** Waits until each replica is readable here or on another node, unless it is an only copy. */
 export async function awaitSources(
@@ -58,12 +65,38 @@ export async function awaitSources(
     if (needed === undefined) return { covered: check.coveredGroups };
     const obstacle = describeNeeded(needed, options);
     if (needed.isOnlyCopy) return { obstacle };
-    onWaiting(obstacle);
+    const peers = transport?.peers() ?? [];
+    const isCutOff = peers.every(({ nodeId }) => !transport?.isAlive(nodeId));
+    onWaiting(isCutOff ? `${obstacle}. ${NO_CONTACT}` : obstacle);
+    await meetPeers(parts, await connect());
     await sleep(scheduler, pauseMs, signal);
     if (engine !== undefined) continue;
-    const opened = await parts.open(directory.enginePath).catch(() => undefined);
+    const opened = await tryOpenStore(parts);
     if (opened !== undefined) return { opened };
   }
+}
+
+/** Dials the members that the seeds list, since none of them dials a node whose address is new. */
+async function meetPeers(
+  { options, directory }: ReplaceStoreOptions,
+  transport: NodeTransport,
+): Promise<void> {
+  // A custom transport has its own host names.
+  const resolve = async (seed: string) =>
+    options.createTransport === undefined ? resolveNodeAddresses(seed) : [seed];
+  const seeds = (await Promise.all((options.seedAddresses ?? []).map(resolve))).flat();
+  await Promise.allSettled(
+    seeds.map(async (seed) => {
+      const target = { address: seed, service: "nodes.list" };
+      const reply = await transport.callAddress(target, encodeJson({}), {
+        timeoutMs: SEED_TIMEOUT_MS,
+      });
+      for (const { nodeId, address } of decodeJson<{ nodes: NodeInfo[] }>(reply).nodes) {
+        if (nodeId === directory.identity.nodeId || address === "") continue;
+        transport.setPeer(nodeId, { address, generation: 0 });
+      }
+    }),
+  );
 }
 
 /** Asks nodes for their replicas of a group, since this node has no partition table. */

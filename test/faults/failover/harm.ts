@@ -113,7 +113,7 @@ export function flipBit({ name, process }: ClusterNode): void {
 }
 
 /** Reads of the node's present files of large values fail. The cluster needs `isBreakable`. */
-export function failReads(node: ClusterNode): Mend {
+export function failReads(node: Pick<ClusterNode, "name" | "process">): Mend {
   const files = globSync(join(node.process.dataFolder, "db/**/*.blob"));
   if (files.length === 0) throw new Error(`${node.name} has no file of large values yet`);
   // A compaction may have deleted a file by now, so this command may fail for some.
@@ -137,7 +137,7 @@ export async function serveNodeNames(network: Network, hostsFile: string): Promi
   return names;
 }
 
-function control({ process }: ClusterNode, fault: string): Mend {
+function control({ process }: Pick<ClusterNode, "process">, fault: string): Mend {
   const file = join(process.folder, `${process.name}.faults`);
   const write = (text: string): void => {
     writeFileSync(`${file}.new`, text);

@@ -3,20 +3,24 @@
 import { execFileSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { createEndpointHandler, type ObjectContext, object } from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { runBuilt } from "#fixtures/run-built";
+import { failReads } from "../../../faults/failover/harm.ts";
 import { findFreePorts } from "../../../fixtures/free-ports.ts";
 import { NodeProcess } from "../../../fixtures/node-process.ts";
 
 const LOOK_MS = 500;
+/** `faulty.c` has seen a change of its control file after this long. */
+const CONTROL_POLL_MS = 50;
 const IS_LINUX = process.platform === "linux";
 const CONTENTS = Array.from({ length: 24 }, () => randomBytes(24_000).toString("base64"));
 const digestOf = (text: string) => createHash("sha1").update(text).digest("hex");
@@ -31,6 +35,7 @@ const box = object({
 });
 const worker = createServer(createEndpointHandler({ services: [box], logger: () => undefined }));
 const folder = mkdtempSync(join(tmpdir(), "stet-failed-reads-"));
+const library = join(folder, "faulty.so");
 const nodes: NodeProcess[] = [];
 const nodeAt = (position: number) => nodes[position] as NodeProcess;
 
@@ -77,21 +82,29 @@ async function untilRepaired(cause: string): Promise<void> {
   await untilDone("partitions verify");
 }
 
+function startNode(name: string, ports: readonly number[], seeds: readonly string[]) {
+  const faulty = [
+    `LD_PRELOAD=${library}`,
+    `FAULTY_CONTROL=${join(folder, `${name}.faults`)}`,
+    `FAULTY_FOLDER=${realpathSync(folder)}`,
+  ];
+  return NodeProcess.start({
+    name,
+    folder,
+    ports,
+    settings: { AUTO_PROVISION: "false", METADATA_CLIENT__ADDRESSES: JSON.stringify(seeds) },
+    wrap: (command) => (IS_LINUX ? ["env", ...faulty, ...command] : command),
+    startsUnready: true,
+  });
+}
+
 beforeAll(async () => {
-  const [library, source] = [join(folder, "bad.so"), join(import.meta.dirname, "bad-sectors.c")];
-  if (IS_LINUX) execFileSync("cc", ["-shared", "-fPIC", "-o", library, source]);
+  const source = join(import.meta.dirname, "../../../faults/production-day/faulty.c");
+  if (IS_LINUX) execFileSync("cc", ["-shared", "-fPIC", "-o", library, source, "-ldl"]);
   const ports = await findFreePorts(9);
   const seeds = [2, 5, 8].map((at) => `http://127.0.0.1:${ports[at]}`);
   for (const at of [0, 1, 2]) {
-    const node = await NodeProcess.start({
-      name: `n${at + 1}`,
-      folder,
-      ports: ports.slice(3 * at, 3 * at + 3),
-      settings: { AUTO_PROVISION: "false", METADATA_CLIENT__ADDRESSES: JSON.stringify(seeds) },
-      wrap: (command) => (IS_LINUX ? ["env", `LD_PRELOAD=${library}`, ...command] : command),
-      startsUnready: true,
-    });
-    nodes.push(node);
+    nodes.push(await startNode(`n${at + 1}`, ports.slice(3 * at, 3 * at + 3), seeds));
   }
   for (const node of nodes) await node.whenSaid("awaiting-provisioning");
   await untilDone("cluster provision -n 3 -r 2 --yes");
@@ -123,7 +136,10 @@ test("all keys answer, and a leader repairs itself, when blob files are missing"
 test.runIf(IS_LINUX)("all keys answer, and a leader repairs itself, on bad sectors", async () => {
   await leadFromFiles(nodeAt(2));
 
-  for (const file of filesOf(nodeAt(2), /\.(blob|sst)$/)) chmodSync(file, 0o1644);
+  failReads({ name: nodeAt(2).name, process: nodeAt(2) });
+  // The library fails the reads of each file with the sticky bit, and only blobs have it so far.
+  execFileSync("chmod", ["+t", ...filesOf(nodeAt(2), /\.sst$/)]);
+  await sleep(CONTROL_POLL_MS);
 
   await expectAllAnswers(nodeAt(0));
   await untilRepaired("Input/output error");
@@ -145,4 +161,31 @@ test("a cold start without a table file keeps the store until a peer is back", a
   await untilRepaired("sst: No such file");
   await victim.whenReady();
   await expectAllAnswers(victim);
+});
+
+test("a node with a new address repairs a store that does not open, from one seed", async () => {
+  const old = nodeAt(0);
+  const ports = await findFreePorts(3);
+  await old.end("SIGKILL");
+  writeFileSync(join(old.dataFolder, "db", "CURRENT"), "junk");
+
+  nodes[0] = await startNode(old.name, ports, [nodeAt(1).node]);
+
+  await nodeAt(0).whenReady();
+  await untilRepaired("CURRENT");
+  await expectAllAnswers(nodeAt(0));
+});
+
+test("a second process on a directory is refused, even if it misses the lock file", async () => {
+  const { name, dataFolder } = nodeAt(0);
+  const storesOf = () => readdirSync(dataFolder).filter((each) => each.startsWith("db"));
+  const before = storesOf();
+  // In another container, the process that this file names seems to be gone.
+  rmSync(join(dataFolder, ".lock"));
+
+  nodes.push(await startNode(name, await findFreePorts(3), [nodeAt(1).node]));
+
+  await nodeAt(3).whenSaid("in use by another process");
+  expect(storesOf()).toEqual(before);
+  await expectAllAnswers(nodeAt(0));
 });

@@ -79,7 +79,7 @@ export function fakePeers() {
   };
   const transport = stub<NodeTransport>({
     ...peers,
-    peers: () => [],
+    peers: () => [{ nodeId: 2 }, { nodeId: 3 }],
     register: services.set.bind(services),
     call: async ({ nodeId }: { nodeId: number }, payload: Uint8Array) =>
       encodeJson(await peers.answer(nodeId, payload.length > 0 ? decodeJson(payload) : undefined)),

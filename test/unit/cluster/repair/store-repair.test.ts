@@ -1,6 +1,7 @@
 // Method: the steps of `cluster/repair/README.md` on one node, in virtual time.
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { sleep } from "#async/sleep";
+import { encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { EngineFactory } from "../../../../cluster/cluster-options.ts";
 import type { RepairRecord } from "../../../../cluster/repair/repair-record.ts";
@@ -85,6 +86,55 @@ async function restartsWithin(ms: number): Promise<boolean> {
   await node.world.runFor(ms);
   return node.onFatal.mock.calls.length > 0;
 }
+
+describe.each([
+  ["While lock file: db/LOCK: Resource temporarily unavailable", "DATA_DIRECTORY_LOCKED"],
+  ["lock hold by current process", "DATA_DIRECTORY_LOCKED"],
+  ["db/CURRENT: Permission denied", "EIO"],
+  ["db/LOCK: Operation not permitted", "EIO"],
+  ["db/LOG: Read-only file system", "EIO"],
+])("a store that says %j is refused as %s", (text, code) => {
+  const error = Object.assign(new Error(text), { code: "EIO" });
+
+  test.each([[["db"]], [["db", "db.new"]]])("and %j stay as they are", async (folders) => {
+    for (const folder of folders) await node.open(folder);
+    letPeersHold(0, 1);
+
+    await expect(open(undefined, failingWith(error))).rejects.toMatchObject({ code });
+    expect([...node.folders.keys()]).toEqual(folders);
+    expect(node.directory.writeText).not.toHaveBeenCalled();
+  });
+
+  test("also while the node waits for its peers", async () => {
+    node.peers.down = [2, 3];
+    const endMs = node.world.nowMs + 60_000;
+    const opens: EngineFactory = (...given) =>
+      failingWith(node.world.nowMs < endMs ? DAMAGE : error)(...given);
+
+    await expect(open(undefined, opens)).rejects.toMatchObject({ code });
+  });
+});
+
+test("a node that nobody dials says so, and dials the members that a seed lists", async () => {
+  letPeersHold(0, 1);
+  node.peers.down = [2, 3];
+  const nodes = ["old:1", "b:1", ""].map((address, at) => ({ nodeId: at + 1, address }));
+  let meanwhile: unknown;
+  const setPeer = vi.fn(() => {
+    meanwhile = node.reported["STORE_DAMAGED"];
+    node.peers.down = [3];
+  });
+  const callAddress = async ({ address }: { address: string }) =>
+    address === "up:1" ? encodeJson({ nodes }) : Promise.reject(OTHER);
+  Object.assign(node.transport, { setPeer, callAddress });
+  Object.assign(node.options, { seedAddresses: ["down:1", "up:1"], createTransport: vi.fn() });
+
+  await open(undefined, failingWith(DAMAGE));
+
+  expect(meanwhile).toEqual([{ detail: expect.stringContaining("metadata-client.addresses") }]);
+  expect(setPeer.mock.calls).toEqual([[2, { address: "b:1", generation: 0 }]]);
+  expect(node.stored().lost).toEqual(lostOf(0, 1, 2));
+});
 
 describe("a start", () => {
   test("on a sound store writes nothing, and has no timer", async () => {
