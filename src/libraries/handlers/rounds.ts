@@ -31,7 +31,12 @@ interface Round {
 export class Task {
   readonly operation: Operation<unknown>;
   readonly isStep: boolean;
-  readonly result = Promise.withResolvers<unknown>();
+  /** The type is spelled out, since users' projects may compile without ES2024. */
+  readonly result: {
+    readonly promise: Promise<unknown>;
+    readonly resolve: (value: unknown) => void;
+    readonly reject: (reason?: unknown) => void;
+  } = Promise.withResolvers();
   /** The async context of the place where the handler has made the operation. */
   readonly scope = new AsyncResource("StetOperation");
   readonly timeout: Duration | number | undefined;
