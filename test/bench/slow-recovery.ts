@@ -89,6 +89,8 @@ async function serve(port: number, starts: Map<string, number>): Promise<Disposa
       stream.end(body);
     };
     if (headers[":path"] === "/discover") return respond(MANIFEST_TYPE, MANIFEST);
+    // Every SDK answers this path without running a handler.
+    if (headers[":path"] === "/health") return respond("text/plain", "");
     const id = String(headers["x-restate-invocation-id"]);
     if (!starts.has(id)) starts.set(id, performance.now());
     setTimeout(respond, CALL_MS, headers["content-type"], RESULT).unref();

@@ -118,13 +118,16 @@ export async function probeDeployment(
   const { uri, secretUri, httpVersion } = deployment;
   const headers = revealHeaders(deployment.additionalHeaders);
   const request = { uri, secretUri, httpVersion, headers, method: "GET", path: "/health" } as const;
+  const wasUnconnected = transport.stats().connections === 0;
   return await sendRequest(transport, options, request).then(
     ({ status }) => !GATEWAY_STATUSES.includes(status),
     (error: unknown) => {
       // Under load, the probe may only have waited behind calls for a stream.
-      const { streamsActive, connecting } = transport.stats();
+      // A new connection over HTTP/2 shows that the deployment is back, however slow it is.
+      const { streamsActive, connecting, connections } = transport.stats();
+      const hasConnected = wasUnconnected && connections > 0 && httpVersion === "h2";
       const isLate = error instanceof TransportError && error.code === "TIMEOUT";
-      return isLate && streamsActive > 0 && connecting === 0;
+      return isLate && (streamsActive > 0 || hasConnected) && connecting === 0;
     },
   );
 }
