@@ -268,6 +268,8 @@ export class Loop implements SdkListener {
     }
     await this.#sdk.flush();
     const due = this.#retries.size > 0 ? [] : [...this.#due].filter(isAwaited);
+    // The core names due runs in an order that varies. Their handles have the order of the code.
+    due.sort((a, b) => a - b);
     // The announcements leave the process first, since an action may block it.
     if (due.length > 0) await setImmediate();
     if (!this.#isOver) for (const handle of due) this.#start(handle);

@@ -93,6 +93,16 @@ async function failuresOf({ id }: Call): Promise<string> {
 }
 
 describe.concurrent("parallel work", () => {
+  test("steps that are due together start in the order of the code", async () => {
+    const names = [..."abcdefghijkl"];
+    const call = play((context, work) =>
+      Promise.all(names.map((name) => context.step(name, work(name)))),
+    );
+
+    await call.result;
+    expect(call.starts).toEqual(names);
+  });
+
   test("a step runs once beside a call of a service", async () => {
     const call = play((context, work) =>
       Promise.all([
