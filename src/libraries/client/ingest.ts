@@ -228,7 +228,11 @@ class Sender {
   /** Handles a stream's error: fails the ingestion unless reconnecting can help. */
   #handleError(error: ServiceError): void {
     try {
-      if (FINAL.includes(error.code) || hasCode(error, "RETRY_TOO_LATE")) throw error;
+      if (hasCode(error, "RETRY_TOO_LATE")) {
+        const range = `${this.#unconfirmed[0]?.offset} to ${this.#lastOffset}`;
+        throw new Error(`The records ${range} are unconfirmed: ${error.details}`, { cause: error });
+      }
+      if (FINAL.includes(error.code)) throw error;
       else if (hasCode(error, "PAYLOAD_TOO_LARGE")) this.#refuseLargest();
       else if (hasCode(error, LIMIT_EXCEEDED)) this.#waitForLimit(error);
       else this.#options.onRetry?.(error);

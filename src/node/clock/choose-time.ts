@@ -42,7 +42,5 @@ export function chooseTime(
       originMs: votesFor(heldMs, [followed]) ? heldMs : followed.originMs,
       isConfirmed: true,
     };
-  const isUnanimous = 1 + readings.length >= MACHINES_MIN && votesFor(ownMs) === readings.length;
-  if (isUnanimous && !before?.isConfirmed) return { originMs: ownMs, isConfirmed: false };
   return before && { ...before, originMs: heldMs };
 }

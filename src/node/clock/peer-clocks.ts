@@ -55,8 +55,9 @@ export class PeerClocks implements ClockComparer {
       if (newest?.ping.vitals === undefined) return [];
       const { wallMs, isClockConfirmed: isConfirmed = false } = newest.ping.vitals;
       const [originMs, { rttMs }] = [wallMs - newest.atMs, newest.ping];
-      // A connection's first ping has no round trip, so a difference may be its delay.
-      if (rttMs === undefined && Math.abs(originMs - ownMs) > CLOCK_TOLERANCE_MS) return [];
+      // A difference may be the delay of a slow ping, or of a first one, which has no round trip.
+      const isVague = (rttMs ?? Infinity) > CLOCK_TOLERANCE_MS;
+      if (isVague && Math.abs(originMs - ownMs) > CLOCK_TOLERANCE_MS) return [];
       return { name, originMs, errorMs: rttMs ?? 0, isConfirmed };
     });
     return { machineCount: machines.size + 1, readings };

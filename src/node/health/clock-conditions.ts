@@ -30,7 +30,7 @@ export function describeUnknownTime(
   const others = readings.map((it) => `${it.name} has ${print(it.originMs + wall.monotonicMs())}`);
   const loggedMs = lastRecords.map((record) => decodeRecord(record).timeMs);
   return (
-    `for clocks that agree. This machine has ${print(wall.nowMs())}, ` +
+    `for a majority of clocks that agree. This machine has ${print(wall.nowMs())}, ` +
     `${others.join(", ") || "no other answers"}, and the newest time in the log is ` +
     `${loggedMs.length > 0 ? print(Math.max(...loggedMs)) : "unknown"}. Start another ` +
     "machine, or correct a wrong clock. If you cannot, restart a node whose clock is right with " +

@@ -114,7 +114,7 @@ async function ingestThroughBreak(service: string, name: string): Promise<void> 
 
 test("ingest resends a record within its retention, and ends rather than resend it later", async () => {
   await ingestThroughBreak("Kept", "resent");
-  await expect(ingestThroughBreak("Unkept", "doubted")).rejects.toThrow("may have run");
+  await expect(ingestThroughBreak("Unkept", "doubted")).rejects.toThrow(/0 to 0 .* may have run/);
 
   expect(["resent", "doubted"].map(countOf)).toEqual([1, 1]);
 });

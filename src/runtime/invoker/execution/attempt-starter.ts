@@ -277,7 +277,14 @@ export class AttemptStarter {
     active.stream?.close();
     active.stream = undefined;
     const cause = attemptFailureOf("RT0006", `error when starting the attempt: ${message}`);
-    // Another node would meet any other error too, so the policy has to end that.
+    // Another node would meet any other error too, so the handler's policy has to end that.
+    const { pinnedId, target } = active;
+    const schema = this.#options.schema();
+    const handler =
+      pinnedId === undefined
+        ? schema.resolveHandler(target.service, target.handler)
+        : schema.resolvePinnedHandler(pinnedId, target.service, target.handler);
+    active.retryPolicy = handler?.options.retryPolicy ?? active.retryPolicy;
     const origin = isStoreFailure(error) ? "node" : "start";
     this.#parts.onFailed(active, { origin, cause, neverStarted });
   }

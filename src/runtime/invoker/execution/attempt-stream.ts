@@ -1,4 +1,5 @@
 import { errorMessage } from "#base/error-message";
+import { isStoreFailure } from "#base/store-failure";
 import {
   type AttemptEvent,
   type AttemptFailure,
@@ -97,6 +98,8 @@ export class AttemptStream
   errorCode: TransportError["code"] | undefined;
   /** True if the attempt failed so early that its handler cannot have run. */
   neverStarted = false;
+  /** True if the store has failed during the replay of a long journal. */
+  hasFailedRead = false;
   /** The response's status, if it is one with which a proxy reports a failure of its backend. */
   gatewayStatus: number | undefined;
   onGone: (() => void) | undefined;
@@ -206,6 +209,7 @@ export class AttemptStream
 
   onReplayFailed(error: unknown): void {
     this.neverStarted = true;
+    this.hasFailedRead = isStoreFailure(error);
     this.#advanceAndSettle({ kind: "replay-failed", message: errorMessage(error) });
   }
 

@@ -12,12 +12,12 @@ const REPLAY_MS_MAX = 2_000;
 
 export interface FailedAttempt {
   /**
-   * - `node`: this node could not read the invocation.
+   * - `node`: a read of this node's store has failed.
    * - `start`: no request could be made, as when no deployment has the handler.
    * - `test`: the test server has cut the connection.
    * - `connect`: no connection could be opened.
    * - `path`: the connection or a proxy has failed.
-   * - `handler`: the deployment has responded with a failure, or has timed out.
+   * - `handler`: anything else, such as an error of the handler, or a timeout.
    */
   readonly origin: "node" | "start" | "test" | "connect" | "path" | "handler";
   readonly cause: AttemptFailure;
@@ -68,7 +68,7 @@ function originOf(stream: AttemptStream, cause: AttemptFailure): FailedAttempt["
   const { errorCode, neverStarted, gatewayStatus } = stream;
   if (neverStarted && (errorCode === "CONNECT_FAILED" || errorCode === "CONNECT_TIMEOUT"))
     return "connect";
-  if (errorCode === undefined && cause.documentedCode === "RT0006") return "node";
+  if (stream.hasFailedRead) return "node";
   const isBroken = cause.documentedCode === UNREACHABLE || errorCode === "QUEUE_FULL";
   return isBroken || gatewayStatus !== undefined ? "path" : "handler";
 }

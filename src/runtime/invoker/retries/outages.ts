@@ -3,6 +3,8 @@ import type { DeploymentId } from "#core/model/index";
 
 /** Probes come every second or two. After a longer gap, the node has not seen the whole outage. */
 const GAP_MS = 15_000;
+/** Open connections may keep responding while new ones fail, and each response would release. */
+const RELEASE_INTERVAL_MS = 1_000;
 const NEVER = Number.NEGATIVE_INFINITY;
 
 /** What this process has seen of a deployment. The durations end now. */
@@ -21,6 +23,7 @@ interface Observed {
   failedAtMs: number;
   responseAtMs: number;
   contactAtMs: number;
+  releasedAtMs: number;
 }
 
 /**
@@ -30,11 +33,11 @@ interface Observed {
  */
 export class Outages {
   readonly #clock: Clock;
-  readonly #onUp: (id: DeploymentId) => void;
+  readonly #onUp: (id: DeploymentId) => boolean;
   readonly #deployments = new Map<DeploymentId, Observed>();
 
-  /** @param onUp releases the calls that wait for the deployment */
-  constructor(clock: Clock, onUp: (id: DeploymentId) => void) {
+  /** @param onUp releases the calls that wait for the deployment, and returns false if none do */
+  constructor(clock: Clock, onUp: (id: DeploymentId) => boolean) {
     this.#clock = clock;
     this.#onUp = onUp;
   }
@@ -55,7 +58,8 @@ export class Outages {
       observed.responseAtMs = Math.max(observed.responseAtMs, sentAtMs);
     observed.contactAtMs = Math.max(observed.contactAtMs, sentAtMs);
     observed.downSinceMs = undefined;
-    this.#onUp(id);
+    if (sentAtMs - observed.releasedAtMs >= RELEASE_INTERVAL_MS && this.#onUp(id))
+      observed.releasedAtMs = this.#clock.monotonicMs();
   }
 
   stateOf(id: DeploymentId | undefined): DeploymentState {
@@ -84,5 +88,11 @@ export class Outages {
 }
 
 function unobserved(): Observed {
-  return { downSinceMs: undefined, failedAtMs: NEVER, responseAtMs: NEVER, contactAtMs: NEVER };
+  return {
+    downSinceMs: undefined,
+    failedAtMs: NEVER,
+    responseAtMs: NEVER,
+    contactAtMs: NEVER,
+    releasedAtMs: NEVER,
+  };
 }

@@ -10,8 +10,6 @@ import { RetryWindow, WINDOW_CHECK_INTERVAL_MS, WINDOW_MAX } from "./retry-windo
 /** A deployment that is back gets this many retries at first. */
 const RECOVERY_WINDOW_MIN = 128;
 const LEAD_MS = 500;
-/** Open connections may keep responding while new ones fail, and each response would release. */
-const RELEASE_INTERVAL_MS = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export interface RetryQueueOptions {
@@ -40,7 +38,6 @@ export class RetryQueue implements Deadline {
   /** The places in the window that are kept for the renewals under way. */
   readonly #renewing = new Map<RetrySource, number>();
   #isReleased = false;
-  #releasedAtMs = -NEVER;
   #lacksRoom = false;
 
   // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
@@ -94,9 +91,7 @@ export class RetryQueue implements Deadline {
   }
 
   release(): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    if (!this.awaitsDeployment || nowMs - this.#releasedAtMs < RELEASE_INTERVAL_MS) return;
-    this.#releasedAtMs = nowMs;
+    if (!this.awaitsDeployment) return;
     this.#isReleased = true;
     this.checkIn(0);
   }

@@ -33,10 +33,11 @@ export class RetryQueues implements WatchedQueue {
     };
     this.#options = { ...options, onEmpty };
     this.outages = new Outages(options.clock, (id) => {
-      if (this.#waiting.size === 0) return;
+      if (this.#waiting.size === 0) return false;
+      const queues = [...(this.#waiting.get(id) ?? [])].filter((queue) => queue.awaitsDeployment);
       // The calls that make all their retries are few, and have waited longest.
-      for (const skips of [false, true])
-        for (const it of this.#waiting.get(id) ?? []) if (it.range.skips === skips) it.release();
+      for (const queue of queues.sort((a, b) => +a.range.skips - +b.range.skips)) queue.release();
+      return queues.length > 0;
     });
   }
 

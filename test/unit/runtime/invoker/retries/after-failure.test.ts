@@ -52,7 +52,7 @@ function table(title: string, rows: [Given[], action: string, delayMs: number, m
   });
 }
 
-table("the node could not read the call", [
+table("a read of the node's store has failed", [
   [[{ failed: { origin: "node" } }], "retry", 2_000, FREE],
   [[{ failed: { origin: "node" }, policy: { maxAttempts: 1 } }], "retry", 2_000],
 ]);

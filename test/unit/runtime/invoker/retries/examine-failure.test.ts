@@ -54,7 +54,7 @@ table("a failure has an origin, and may look like a crash", [
   ],
   [{ errorCode: "CONNECT_TIMEOUT", ...UNSENT }, { origin: "connect" }],
   [{ errorCode: "QUEUE_FULL", documentedCode: "RT0006", ...UNSENT }, { origin: "path" }],
-  [{ errorCode: undefined, documentedCode: "RT0006" }, { origin: "node" }],
+  [{ hasFailedRead: true }, { origin: "node" }],
   [
     { ...ERROR, gatewayStatus: 502 },
     { origin: "path", cut: "at-proxy" },

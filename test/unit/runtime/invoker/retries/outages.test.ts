@@ -79,7 +79,7 @@ test.each<[Seen[], downForMs: number | undefined, responseMs: number, contactMs:
   ],
 ])("at 20 s, after %j, a deployment has been down for %s ms", (seen, ...expected) => {
   let nowMs = 0;
-  const outages = new Outages({ nowMs: () => 0, monotonicMs: () => nowMs }, () => undefined);
+  const outages = new Outages({ nowMs: () => 0, monotonicMs: () => nowMs }, () => false);
   for (const [what, atMs, sentAtMs = atMs] of seen) {
     nowMs = atMs;
     outages.retain(() => what !== "removed");
@@ -156,13 +156,13 @@ test("a slow deployment does not hold up the recovery of another", () => {
 });
 
 test("an early attempt that is refused changes no count and no time, and the next waits a second", () => {
-  const outage = Outage.large(300, 4);
+  const outage = Outage.large(200, 4);
   const times = () => outage.ids.map((id) => outage.node.invoker.status(id)?.nextRetryAtMs);
   const before = times();
 
   outage.comeBack();
 
-  expect([outage.stayDown(50), times()]).toEqual([128, before]);
+  expect([outage.stayDown(50), times()]).toEqual([100, before]);
   outage.comeBack();
   expect(outage.stayDown(850)).toBe(0);
   outage.stayDown(100);
@@ -269,7 +269,7 @@ test.each([
   [new Error("a defect"), 1],
 ])("under a policy of one attempt, a start that fails with %s pauses %i", (error, count) => {
   const outage = new Outage(0, 1);
-  outage.node.readState = () => {
+  outage.node.readInput = () => {
     throw error;
   };
 
