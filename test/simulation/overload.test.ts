@@ -11,11 +11,11 @@ import { SubscribedCluster } from "./nodes/subscribed-cluster.ts";
 const SEND = { port: "ingress", method: "POST", path: "/Account/k/add/send?delay=1d" } as const;
 const SLOW_TURN_MS = 200;
 
-async function start({ partitionCount = 1, machines = 3 } = {}) {
+async function start({ partitionCount = 1, machines = 3, seed = 1 } = {}) {
   const settings = { partitionCount, nodeCopies: 2, digestIntervalMs: 0 };
   const groupLimits = { messageBytesMax: 2 ** 20, applyingBytesMax: 2 ** 20 };
   const run = await SubscribedCluster.start({
-    seed: 1,
+    seed,
     machines,
     settings: { ...settings, groupLimits, compactionBytes: 2 ** 30, segmentBytes: 2 ** 20 },
   });
@@ -76,12 +76,14 @@ test("an overloaded leader refuses only what it has not taken, and loses no reco
 });
 
 test("a partition whose log is stuck does not hold up the calls of others", async () => {
-  const { run, leader } = await start({ partitionCount: 5, machines: 5 });
+  const { run, leader } = await start({ partitionCount: 5, machines: 5, seed: 2 });
   const { world, cluster } = run;
   const holds = (server: SimServer, id: number) => server.host?.partitionIds.includes(id);
   const followers = cluster.servers.filter((each) => each !== leader && holds(each, 0));
+  // A node tells a stuck log from its own stalled disk by another of its replicas that advances.
   const wellId = cluster.partitionIds.find(
     (id) =>
+      holds(leader, id) &&
       !followers.every((each) => holds(each, id)) &&
       !followers.some((each) => each === leaderOf(cluster.servers, id)),
   );

@@ -258,12 +258,13 @@ describe.concurrent("over HTTP/1.1", () => {
     let flakyCount = 0;
     const proxy = createHttp1Server((request, response) => {
       const { url = "" } = request;
-      const fails = url.includes("/Down/") || (url.includes("/Flaky/") && ++flakyCount <= 2);
+      const isDown = url.includes("/Down/") || url === "/health";
+      const fails = isDown || (url.includes("/Flaky/") && ++flakyCount <= 2);
       if (fails) request.resume().on("end", () => response.writeHead(503).end());
       else handler(request, response);
     });
     await register(proxy, { use_http_11: true });
-    await sendMany(110, "Down/work/send");
+    await sendMany(300, "Down/work/send");
     await eventually(async () => {
       const skips = "target LIKE 'Down/%' AND next_retry_at > now() + interval '5 seconds'";
       const query = `SELECT count(*) AS n FROM sys_invocation WHERE ${skips}`;
