@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import type { PostToDeployment, SendDiscoveryRequest } from "#api/admin/index";
+import type { Clock } from "#base/clock";
 import type { NamedQueue } from "#base/watched-queue";
 import type { Cluster } from "#cluster";
 import type { EventService } from "#connectors/events/index";
@@ -25,7 +26,10 @@ import {
   type SchemaView,
 } from "#runtime/schema/index";
 import { hasMasterKey } from "../features/keys.ts";
-import { withDeploymentConditions } from "../health/deployment-conditions.ts";
+import {
+  type DeploymentObserver,
+  withDeploymentConditions,
+} from "../health/deployment-conditions.ts";
 import { invokerObserver } from "../metrics/metrics.ts";
 import type { NodeOptions, NodeOptionsWithCaches } from "../options.ts";
 import { protocolVersionMax, scopeFeatureFlags } from "../settings.ts";
@@ -42,6 +46,7 @@ import {
 import { IdTokenTransportFactory } from "./id-tokens.ts";
 import { LambdaTransportFactory } from "./lambda.ts";
 import { DeploymentReachability, PROBE_TIMEOUT_MS } from "./reachability.ts";
+import { StallWatch } from "./stall-watch.ts";
 import type { DeploymentWorker } from "./worker-list.ts";
 
 /**
@@ -75,6 +80,7 @@ export class DeploymentClients {
   budgets: BuiltInCallParser = () => ({ notYet: "the node is starting" });
   /** Fetches the latest registry. It is set when the features open. */
   refreshSchema: () => Promise<unknown> = () => Promise.resolve();
+  readonly #stalls: StallWatch;
   readonly #conditions: Conditions;
   readonly #transports: DeploymentTransports<Transport>;
 
@@ -137,23 +143,15 @@ export class DeploymentClients {
       (id) => schema().deployment(id) !== undefined,
       options.caches,
     );
-    this.reach = new DeploymentReachability({
-      clock: world.clock,
-      connecting: () => this.#transports.connecting(),
-      awaited: () => this.invoker.retries.reviewWaiting(schema),
-      onReached: (id, sinceMs) => this.invoker.retries.outages.noteUp(id, sinceMs, "probe"),
-      onFailed: (id, isAwaited) => {
-        this.invoker.retries.outages.noteDown(id);
-        if (isAwaited) observer.onAwaited(id);
-      },
-      probe: (id) => this.#probe(schema().deployment(id), asking),
-    });
+    this.#stalls = new StallWatch(world.clock);
+    this.reach = this.#createReach(world.clock, schema, asking, observer);
     this.trials = new ReleaseCallCounter(world.clock);
     this.signsOfLife = new SignsOfLife(world, (id) => this.invoker.streamOf(id));
     this.invoker = createInvoker({
       ...invokerSettings(options),
       observer,
       reach: this.reach,
+      hasStalled: () => this.#stalls.hasStalled(),
       tracer: options.tracer,
       trials: this.trials,
       schema,
@@ -186,9 +184,29 @@ export class DeploymentClients {
   /** Compares this node's reach with that of its peers. The node calls this every second. */
   checkReach(cluster: Cluster): void {
     this.reach.tick(cluster);
+    this.#stalls.tick(cluster.membership.nodes().length > 1);
     // `NODE_CANNOT_LEAD` names the cause. The deployment is up, so nobody should try to start it.
     const { deployment } = cluster.fitness.unfitness ?? {};
     if (deployment !== undefined) this.#conditions.clear("DEPLOYMENT_UNREACHABLE", { deployment });
+  }
+
+  #createReach(
+    clock: Clock,
+    schema: () => SchemaView,
+    asking: DeploymentRequestOptions,
+    observer: DeploymentObserver,
+  ): DeploymentReachability {
+    return new DeploymentReachability({
+      clock,
+      connecting: () => this.#transports.connecting(),
+      awaited: () => this.invoker.retries.reviewWaiting(schema),
+      onReached: (id, sinceMs) => this.invoker.retries.outages.noteUp(id, sinceMs, "probe"),
+      onFailed: (id, isAwaited) => {
+        this.invoker.retries.outages.noteDown(id);
+        if (isAwaited) observer.onAwaited(id);
+      },
+      probe: (id) => this.#probe(schema().deployment(id), asking),
+    });
   }
 
   #probe(deployment: ResolvedDeployment | undefined, asking: DeploymentRequestOptions) {

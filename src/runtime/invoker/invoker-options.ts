@@ -75,6 +75,8 @@ export interface InvokerOptions {
    */
   readonly countsAppliedReports?: boolean;
   readonly reach?: DeploymentReach;
+  /** True for a while after the process has stood still. Other nodes may lead by then. */
+  readonly hasStalled?: () => boolean;
   readonly observer?: InvokerObserver;
   readonly tracer?: AttemptTracer | undefined;
   /** Counts the outcomes on both sides of running gradual releases. */

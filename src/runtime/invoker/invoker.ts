@@ -38,7 +38,7 @@ import type {
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { InvocationLimits } from "./limits/invocation-limits.ts";
-import { holdLatePermit } from "./limits/late-grants.ts";
+import { holdUntilConfirmed } from "./limits/late-grants.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 import { countWorkByDeployment } from "./queues/deployment-work.ts";
@@ -187,7 +187,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const active = this.#find(invocationId, token);
     if (active === undefined) return;
     if (!this.#limitsOf(active).take(grant)) {
-      holdLatePermit(active, this.#options);
+      holdUntilConfirmed(active, this.#options);
       return;
     }
     this.stored.endAsking(active);
@@ -265,11 +265,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   ): void {
     // The journal has changed, so an invocation delayed for lack of progress can start now.
     if (this.#find(invocationId, token)?.isHeldBack === true) this.retryNow(invocationId);
-    else this.#find(invocationId, token)?.onStream((stream) => stream.notify(entryIndex, entry));
+    else this.#send(invocationId, token, (stream) => stream.notify(entryIndex, entry));
   }
 
   acknowledgeCommand(invocationId: InvocationId, token: HandoverToken, commandIndex: number): void {
-    this.#find(invocationId, token)?.onStream((stream) => stream.acknowledgeCommand(commandIndex));
+    this.#send(invocationId, token, (stream) => stream.acknowledgeCommand(commandIndex));
   }
 
   acknowledgeRun(
@@ -278,9 +278,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     entryIndex: number,
     completionId: number,
   ): void {
-    this.#find(invocationId, token)?.onStream((stream) =>
-      stream.acknowledgeRun(entryIndex, completionId),
-    );
+    this.#send(invocationId, token, (stream) => stream.acknowledgeRun(entryIndex, completionId));
+  }
+
+  #send(id: InvocationId, token: HandoverToken, write: (stream: AttemptStream) => void): void {
+    const active = this.#find(id, token);
+    if (active && this.#options.hasStalled?.() === true) holdUntilConfirmed(active, this.#options);
+    active?.onStream(write);
   }
 
   reportApplied(invocationId: InvocationId, token: HandoverToken): void {

@@ -7,7 +7,7 @@ import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import { findUnfinishedSteps, UnfinishedStepSearch } from "../attempt/own-steps.ts";
 import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
-import { confirmLeadForOldGrant } from "../limits/late-grants.ts";
+import { confirmLeadIfLate } from "../limits/late-grants.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
 import type { FailedAttempt } from "../retries/examine-failure.ts";
 import type { TransportRequest } from "../transport/transport.ts";
@@ -84,7 +84,7 @@ export class AttemptStarter {
       return;
     }
     active.startedAtMs = this.#options.clock.monotonicMs();
-    const confirmed = confirmLeadForOldGrant(active, this.#options);
+    const confirmed = confirmLeadIfLate(active, this.#options);
     if (confirmed === undefined) this.#readInput(active);
     else this.#whenRead(active, confirmed, () => this.#readInput(active));
   }

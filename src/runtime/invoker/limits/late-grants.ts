@@ -1,7 +1,8 @@
 /**
  * Keeps a deposed leader from using an old flow-control grant. If a leader was frozen or
  * disconnected, its successor has counted all granted calls as started. So a leader confirms that
- * it still leads before it acts on an old grant.
+ * it still leads before it acts on an old grant. After a stall it does so before it lets any
+ * handler start or go on, since its successor may have recorded the next steps.
  */
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
@@ -18,30 +19,27 @@ const FRESH_MS = 200;
 const LATE_ANSWERS_MAX = 3;
 const RETRY_MS = 50;
 
-type Timing = Pick<InvokerOptions, "clock" | "scheduler">;
+type Timing = Pick<InvokerOptions, "clock" | "scheduler" | "hasStalled">;
 
 /**
  * Confirms that this node still leads if the invocation's last admission by a rate or budget (its
- * grant) is old. Resolves when it may use the grant, or has ended. Returns undefined if no check is
- * needed.
+ * grant) is old, or the process has stalled. Resolves when the invocation may go on, or has ended.
+ * Returns undefined if no check is needed.
  */
-export function confirmLeadForOldGrant(
+export function confirmLeadIfLate(
   active: ActiveInvocation,
   timing: Timing,
 ): Promise<void> | undefined {
   const grantedAtMs = active.limits?.grantedAtMs;
-  if (grantedAtMs === undefined || timing.clock.nowMs() - grantedAtMs < FRESH_MS) return undefined;
-  return confirmLead(active, timing);
+  const isOld = grantedAtMs !== undefined && timing.clock.nowMs() - grantedAtMs >= FRESH_MS;
+  return isOld || timing.hasStalled?.() === true ? confirmLead(active, timing) : undefined;
 }
 
-/**
- * If a flow control permit was granted too long ago, withholds it from the running handler until
- * this node has confirmed that it still leads.
- */
-export function holdLatePermit(active: ActiveInvocation, timing: Timing): void {
+/** Withholds all messages from a running handler until `confirmLeadIfLate` has resolved. */
+export function holdUntilConfirmed(active: ActiveInvocation, timing: Timing): void {
   const { stream } = active;
   if (stream === undefined || active.heldStream === stream) return;
-  const confirmed = confirmLeadForOldGrant(active, timing);
+  const confirmed = confirmLeadIfLate(active, timing);
   if (confirmed === undefined) return;
   active.heldStream = stream;
   void confirmed.then(() => {

@@ -66,3 +66,19 @@ test("an old grant starts nothing until a confirmation comes in time, and fails 
   expect(node.streams).toHaveLength(2);
   expect(node.events.filter(({ kind }) => kind === "fail-attempt")).toEqual([]);
 });
+
+test("after a stall, no handler starts or goes on until the leader is confirmed", async () => {
+  const node = new Leader({ hasStalled: () => true });
+  const id = node.invoke();
+  expect(node.streams).toEqual([]);
+  await node.answer("resolve");
+  node.stream.head();
+  const before = node.stream.sent.length;
+
+  node.invoker.acknowledgeRun(id, 1, 2, 1);
+  node.invoker.acknowledgeCommand(id, 1, 1);
+
+  expect([node.stream.sent.length, node.confirmations.length]).toEqual([before, 2]);
+  await node.answer("resolve");
+  expect(node.stream.sent).toHaveLength(before + 2);
+});
