@@ -12,6 +12,7 @@ const countOf = ({ store }: TestPartition) => store.invocations.journals.policyP
 function act(partition: TestPartition, invocationId: InvocationId, step: string) {
   const ids = { invocationId, requestId: undefined };
   if (step === "policy") return partition.attempt(invocationId, { kind: "pause", cause });
+  if (step === "failure") return partition.attempt(invocationId, { kind: "fail-attempt", cause });
   if (step === "operator") return partition.apply({ kind: "pause-invocation", ...ids });
   if (step === "kill") return partition.apply({ kind: "kill-invocation", ...ids });
   return partition.apply({ kind: "resume-invocation", ...ids, pinChange: { kind: "keep" } });
@@ -20,6 +21,7 @@ function act(partition: TestPartition, invocationId: InvocationId, step: string)
 test.each([
   ["policy", 2],
   ["operator", 1],
+  ["failure", 1],
   ["policy operator", 2],
   ["policy resume", 1],
   ["policy kill", 1],
