@@ -17,7 +17,7 @@ export interface Row {
 export type Lane = "real-time" | "compute" | "alone";
 
 /** Users upgrade from this revision. */
-const LAST_RELEASE = "099ae341";
+export const LAST_RELEASE = "099ae341";
 const SIMULATION_SECONDS = 600;
 
 /** The targets under these headings of the Makefile check nothing. */

@@ -50,7 +50,8 @@ export function buildRevision(revision: string): OldBuild {
   return { commit, folder: join(sources, ".build"), dispose };
 }
 
-function findCommit(revision: string): string {
+/** Returns the short name of a revision's commit. @throws UsageError */
+export function findCommit(revision: string): string {
   const question = ["rev-parse", "--short", "--verify", "--quiet", `${revision}^{commit}`];
   try {
     return execFileSync("git", ["-C", REPOSITORY, ...question], { encoding: "utf8" }).trim();

@@ -1,0 +1,25 @@
+import type { Build } from "./host/builds.ts";
+
+/** Scenarios run in this order. Docker changes the packet filter, so `compose` is the last. */
+export const SUMMARIES = {
+  hosts: "each pod loses its volume as soon as the disruption budget allows",
+  scale: "the default chart grows to 3 and 5 pods, shrinks to 3, and grows again",
+  restarts: "a deleted pod and a rolling restart fail no call and fire no alert",
+  rollouts: "bad images and settings stop at the first pod, and a rollback recovers",
+  upgrade: "helm upgrade from the last release, with the same values and volumes",
+  guide: "docs/kubernetes.md as printed: TLS, a worker, lost volumes and a restore",
+  compose: "the Compose file with the Dockerfile's image, in Docker",
+} as const;
+
+export type ScenarioName = keyof typeof SUMMARIES;
+export const SCENARIO_NAMES = Object.keys(SUMMARIES) as readonly ScenarioName[];
+
+/** `run.ts` hands this to `inside.ts`, as JSON. */
+export interface Plan {
+  readonly scenarios: readonly ScenarioName[];
+  readonly build: Build;
+  /** Only `upgrade` needs this build. */
+  readonly previous: Build | undefined;
+  readonly megabytes: number;
+  readonly copySeconds: number;
+}
