@@ -10,7 +10,7 @@ import { ThrottledLog } from "#base/throttled-log";
 import type { Message } from "#raft";
 import { ConnectionsByAddress } from "./address-link.ts";
 import { chooseMonitoredPeers, machineKeyOf } from "./contacts.ts";
-import { GrpcAcceptor, type GrpcModule, loadGrpc } from "./grpc.ts";
+import { GrpcAcceptor, type GrpcModule, loadGrpc, splitAddress } from "./grpc.ts";
 import type { NodeIdentity } from "./hello.ts";
 import { HostAddresses } from "./host-addresses.ts";
 import { InboundStreams } from "./inbound-streams.ts";
@@ -98,7 +98,7 @@ export class GrpcNodeTransport implements NodeTransport {
       vitals: options.vitals,
       settings: { ...DEFAULT_TRANSPORT_SETTINGS, ...options.settings },
       warnings: new ThrottledLog(clock, logger),
-      hosts: new HostAddresses(scheduler, options.lookUp ?? lookUpHost),
+      hosts: new HostAddresses(scheduler, options.lookUp ?? lookUpHost, clock),
       busyShare: () => options.busyShare?.() ?? 0,
       identity: () => this.#identity,
       grpc: () => this.#loadGrpc(),
@@ -120,6 +120,8 @@ export class GrpcNodeTransport implements NodeTransport {
       environment: this.#environment,
       services: this.#services,
       admit: (identity) => this.#admit(identity),
+      isPeerHost: (host) =>
+        [...this.#peers.values()].some(({ address }) => splitAddress(address).host === host),
       onExpected: (caller) => this.#options.onExpected?.(caller),
       snapshotHandler: () => this.#snapshotHandler,
     });

@@ -9,9 +9,11 @@ import {
   message,
   omittedIfEmpty,
   optional,
+  repeated,
   string,
   uint,
 } from "#base/wire-codec";
+import type { HostSighting } from "./host-addresses.ts";
 
 /** The identity that a node claims. Both sides send it at the start of every stream. */
 export interface NodeIdentity {
@@ -37,6 +39,8 @@ export interface Hello {
   readonly protocolVersionMin: number;
   /** Whether the sender takes calls on the Raft stream. Versions up to 0.4.0 do not. */
   readonly sharesStream: boolean;
+  /** Only the answer on a Raft stream has these, and only after 0.6.0. */
+  readonly sightings?: readonly HostSighting[];
 }
 
 /** The purpose of a connection. Only cluster members may use purposes other than `calls`. */
@@ -64,6 +68,7 @@ interface HelloRecord extends NodeIdentity {
   readonly protocolVersionMin: number;
   readonly targetNodeId: number | undefined;
   readonly sharesStream: boolean;
+  readonly sightings: readonly HostSighting[];
 }
 
 const helloCodec = message<HelloRecord>({
@@ -76,6 +81,10 @@ const helloCodec = message<HelloRecord>({
   advertisedAddress: field(7, string),
   targetNodeId: optional(8, uint),
   sharesStream: omittedIfEmpty(9, bool, false),
+  sightings: repeated(
+    10,
+    message<HostSighting>({ host: field(1, string), address: field(2, string) }),
+  ),
 });
 
 /** Creates this node's greeting. */
@@ -89,9 +98,14 @@ export function createHello(identity: NodeIdentity, targetNodeId: number): Hello
   };
 }
 
-export function encodeHello({ identity, targetNodeId, ...versions }: Hello): Uint8Array {
+export function encodeHello({
+  identity,
+  targetNodeId,
+  sightings = [],
+  ...versions
+}: Hello): Uint8Array {
   const target = targetNodeId === 0 ? undefined : targetNodeId;
-  return encode(helloCodec, { ...identity, ...versions, targetNodeId: target });
+  return encode(helloCodec, { ...identity, ...versions, targetNodeId: target, sightings });
 }
 
 /** Decodes the greeting that opens a stream. Throws `WireFormatError` if it is malformed. */
@@ -102,9 +116,11 @@ export function decodeHello(source: Uint8Array): Hello {
     protocolVersionMin,
     targetNodeId = 0,
     sharesStream,
+    sightings,
     ...identity
   } = record;
-  return { identity, targetNodeId, protocolVersion, protocolVersionMin, sharesStream };
+  const hello = { identity, targetNodeId, protocolVersion, protocolVersionMin, sharesStream };
+  return sightings.length === 0 ? hello : { ...hello, sightings };
 }
 
 /**

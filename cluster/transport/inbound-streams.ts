@@ -1,3 +1,4 @@
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { Semaphore } from "#async/semaphore";
 import { ByteGatherer } from "#base/byte-gatherer";
@@ -10,7 +11,12 @@ import { STREAM_MESSAGE_BYTES_MAX } from "#base/size-limits";
 import { CallServer } from "./call-server.ts";
 import { callerOf } from "./callers.ts";
 import { sinkOfParts, writeToSink } from "./frame-queue.ts";
-import type { AcceptedStream, InboundHandler, IncomingStream } from "./grpc.ts";
+import {
+  type AcceptedStream,
+  type InboundHandler,
+  type IncomingStream,
+  splitAddress,
+} from "./grpc.ts";
 import {
   createHello,
   findHelloMismatch,
@@ -18,6 +24,7 @@ import {
   type LinkPurpose,
   type NodeIdentity,
 } from "./hello.ts";
+import type { HostSighting } from "./host-addresses.ts";
 import type { InboundPeerStream, InboundRaftStream } from "./inbound-peer-stream.ts";
 import type { SharedLinkDependencies } from "./link-environment.ts";
 import type { LocalServices } from "./local-services.ts";
@@ -37,6 +44,7 @@ export interface InboundStreamsOptions {
    * Returns an error if the member is refused.
    */
   admit(identity: NodeIdentity): Peer | ClusterError;
+  isPeerHost(host: string): boolean;
   onExpected(caller: NodeIdentity): void;
   snapshotHandler(): SnapshotHandler | undefined;
 }
@@ -92,7 +100,10 @@ export class InboundStreams implements InboundHandler {
         reason: peer.message,
       });
       stream.refuse(peer);
-    } else if (purpose === "calls") {
+      return;
+    }
+    this.#noteSource(stream);
+    if (purpose === "calls") {
       this.#takeCalls(stream, peer);
     } else if (peer === undefined) {
       stream.refuse(new ClusterError("NODE_MISMATCH", "A node is not its own peer"));
@@ -125,6 +136,18 @@ export class InboundStreams implements InboundHandler {
     return handleProvisionCluster(await read(), (payload) =>
       services.run({ service: "cluster.provision", caller }, payload, { onAbandoned() {} }),
     );
+  }
+
+  /**
+   * Notes where an admitted node connects from. A node that joins under a new host name does not
+   * count, since it has to prove that the name works.
+   */
+  #noteSource({ hello: { identity }, connection }: IncomingStream): void {
+    const address = (connection as Socket | undefined)?.remoteAddress;
+    if (address === undefined || callerOf(identity).kind === "tools") return;
+    const { host } = splitAddress(identity.advertisedAddress);
+    const { environment, isPeerHost } = this.#options;
+    if (isPeerHost(host)) environment.hosts.noteCaller({ host, address });
   }
 
   /**
@@ -162,10 +185,9 @@ export class InboundStreams implements InboundHandler {
       server.close();
       peer.removeInbound(inbound);
     };
-    const served = this.#accept(stream, {
-      receive: (bytes) => peer.receiveRaft(bytes, inbound),
-      end,
-    });
+    const receive = (bytes: Uint8Array): void => peer.receiveRaft(bytes, inbound);
+    const { hosts } = this.#options.environment;
+    const served = this.#accept(stream, { receive, end }, hosts.sightings());
     const inbound: InboundRaftStream = {
       close: () => {
         served.destroy();
@@ -257,10 +279,12 @@ export class InboundStreams implements InboundHandler {
   #accept(
     stream: IncomingStream,
     events: { receive(bytes: Uint8Array): void; end(): void },
+    sightings: readonly HostSighting[] = [],
   ): AcceptedStream {
     const { environment } = this.#options;
     const { nodeId } = stream.hello.identity;
-    const served = stream.accept(createHello(environment.identity(), nodeId), {
+    const hello = { ...createHello(environment.identity(), nodeId), sightings };
+    const served = stream.accept(hello, {
       onMessage: (bytes) => {
         try {
           events.receive(bytes);

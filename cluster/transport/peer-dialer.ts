@@ -52,7 +52,7 @@ export class PeerDialer {
   readonly #environment: SharedLinkDependencies;
   readonly #events: PeerDialerEvents;
   readonly #nodeId: number;
-  readonly #deadline: DialDeadline;
+  #deadline: DialDeadline;
   #error: string | undefined;
   #address: string;
   #state: "waiting" | "dialing" | "open" | "closed" = "waiting";
@@ -123,6 +123,17 @@ export class PeerDialer {
   restart(): void {
     if (this.#state === "closed") return;
     this.reset();
+    this.hurry();
+  }
+
+  /**
+   * Starts over after failed attempts, since the peer has restarted. The attempt under way may wait
+   * for the peer's old address, with a deadline that has grown while the peer was away.
+   */
+  forgetFailures(): void {
+    if (this.#error === undefined || this.isUnused) return;
+    this.reset();
+    this.#deadline = new DialDeadline(this.#environment);
     this.hurry();
   }
 
@@ -210,6 +221,7 @@ export class PeerDialer {
       this.#end(unreachableError(this.#address, mismatch.message));
       return;
     }
+    this.#environment.hosts.noteReported(hello.sightings ?? []);
     if (purpose === "raft" && !hello.sharesStream) {
       void this.#openCalls(attempt);
       return;

@@ -161,7 +161,9 @@ export class Peer {
     }
     const isNeeded = generation === 0 && this.#state === "down";
     if (generation < this.#generation && !isNeeded) return;
+    const hasRestarted = this.#generation !== 0 && generation > this.#generation;
     if (generation > this.#generation) this.#renew(generation);
+    if (hasRestarted) this.#dialer.forgetFailures();
     if (address !== "") this.#dialer.moveTo(address);
   }
 

@@ -75,13 +75,14 @@ describe("the addresses of a host", () => {
   async function known() {
     const world = new SimWorld(1);
     let next = async () => at("10.0.0.1");
-    const hosts = new HostAddresses(world.process(), () => next());
+    const scheduler = world.process();
+    const hosts = new HostAddresses(scheduler, () => next(), scheduler.clock);
     const resolve = (answer: typeof next) => {
       next = answer;
       return world.settle(hosts.resolve("n2").then(([first]) => first?.address, String));
     };
     await resolve(next);
-    return { world, resolve };
+    return { world, resolve, hosts };
   }
 
   test("are the new ones if the name server is prompt", async () => {
@@ -105,6 +106,39 @@ describe("the addresses of a host", () => {
 
     expect(await resolve(failing("ENOTFOUND"))).toBe("Error: ENOTFOUND");
     expect(await resolve(failing("EAI_AGAIN"))).toBe("Error: EAI_AGAIN");
+  });
+
+  test("end with the one that its node has called from, for 90 s", async () => {
+    const { world, hosts } = await known();
+    hosts.noteCaller({ host: "n2", address: "::ffff:10.0.0.2" });
+    hosts.noteReported([{ host: "n2", address: "10.0.0.3" }]);
+
+    await world.runFor(89_999);
+    expect(await hosts.resolve("n2")).toEqual([...at("10.0.0.1"), ...at("10.0.0.2")]);
+    await world.runFor(1);
+    expect([await hosts.resolve("n2"), hosts.sightings()]).toEqual([at("10.0.0.1"), []]);
+  });
+
+  test("gain nothing from a known or malformed address, or under an unknown name", async () => {
+    const { hosts } = await known();
+
+    hosts.noteCaller({ host: "n2", address: "10.0.0.1" });
+    hosts.noteCaller({ host: "n3", address: "10.0.0.3" });
+    hosts.noteReported([{ host: "n4", address: "n5" }]);
+
+    for (const host of ["n2", "n3", "n4"])
+      expect(await hosts.resolve(host)).toEqual(at("10.0.0.1"));
+  });
+
+  test("are passed on for the last eight callers, and never from hearsay", async () => {
+    const { hosts } = await known();
+    const callers = [..."abcdefghi"].map((host) => ({ host, address: "10.0.0.2" }));
+    for (const { host } of callers) await hosts.resolve(host);
+
+    for (const caller of callers) hosts.noteCaller(caller);
+    hosts.noteReported([{ host: "n2", address: "10.0.0.3" }]);
+
+    expect(hosts.sightings()).toEqual(callers.slice(1));
   });
 
   test("are looked up once for all who ask meanwhile, and again afterwards", async () => {

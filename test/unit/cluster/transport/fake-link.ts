@@ -70,7 +70,7 @@ export function fakeLink(more: object = {}) {
   const environment = stub<SharedLinkDependencies>({
     ...options,
     settings: DEFAULT_TRANSPORT_SETTINGS,
-    hosts: new HostAddresses(world, lookUp),
+    hosts: new HostAddresses(world, lookUp, options.clock),
     warnings: { warn: (_key: string, text: string) => logged.push(text) },
     identity: () => identityOf(1),
     grpc: async () => grpc,
