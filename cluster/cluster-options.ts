@@ -15,6 +15,7 @@ import type { RaftMetrics } from "./multiraft/raft-metrics.ts";
 import type { ReplicaLimits } from "./multiraft/replica-host.ts";
 import type { ReplicaStatus } from "./multiraft/replica-status.ts";
 import type { StateMachine } from "./multiraft/state-machine.ts";
+import type { MissingVotes } from "./node/missing-votes.ts";
 import type { ReplicaReport } from "./placement/node-report.ts";
 import type { Replication } from "./placement/replication.ts";
 
@@ -371,6 +372,11 @@ export interface Cluster {
    * controller and operators, starting with the metadata group.
    */
   replicaStatus(): readonly ReplicaReport[];
+  /**
+   * Lets each replica that has a leader catch up, once after the start. Resolves with the groups
+   * that still wait for this node.
+   */
+  catchUp(): Promise<MissingVotes>;
   /**
    * Transfers every leadership of this node to other nodes. Resolves when that is done, when no
    * other node can take over, or after `deadlineMs`. The node accepts no new leaderships

@@ -40,8 +40,10 @@ import {
 } from "../placement/node-report.ts";
 import { PARTITION_TABLE_DOCUMENT } from "../placement/partition-table-codec.ts";
 import { findGroupPeerNodes } from "./close-nodes.ts";
+import { targetMembershipOf } from "./group-targets.ts";
 import { readLastRecords } from "./last-records.ts";
 import { LeadershipHandover } from "./leadership-handover.ts";
+import { CaughtUpReplicas, findMissingVotes, type MissingVotes } from "./missing-votes.ts";
 import { monitorNode } from "./monitor-node.ts";
 import { type NodeBaseResources, NodeComponents } from "./node-machinery.ts";
 import { buildReplicaReports, encodeNodeReport, handleLeaderTransfer } from "./node-services.ts";
@@ -72,6 +74,7 @@ export class ClusterNode implements Cluster {
   readonly #startMs: number;
   readonly #neighbours: ConnectivityProber;
   readonly #incarnations = new DuplicateNodeDetector();
+  readonly #caughtUp = new CaughtUpReplicas();
   #machinery: NodeComponents | undefined;
   #handover: LeadershipHandover | undefined;
   #operators: OperatorServices | undefined;
@@ -189,6 +192,19 @@ export class ClusterNode implements Cluster {
       vitals: this.fitness.vitals(),
       electionMs: electionMsOf(options.timing),
     };
+  }
+
+  async catchUp(): Promise<MissingVotes> {
+    const { multiRaft, documents, metadataReplica, liveness } = this.#parts;
+    await Promise.all(multiRaft.replicas().map((replica) => this.#caughtUp.catchUp(replica)));
+    const target = targetMembershipOf(documents, metadataReplica.status(), liveness);
+    return findMissingVotes({
+      self: this.membership.self,
+      nodes: assertPresent(documents.nodes, "a started node knows the nodes").nodes,
+      placement: assertPresent(documents.placement, "a started node has a partition table"),
+      metadataVoters: assertPresent(target, "the nodes determine the metadata's voters").voters,
+      caughtUp: this.groups().filter(({ group }) => this.#caughtUp.has(multiRaft.replica(group))),
+    });
   }
 
   async drainLeadership(deadlineMs: number): Promise<void> {

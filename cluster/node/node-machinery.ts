@@ -25,7 +25,12 @@ import { RaftGroupController, type TargetMembership } from "../placement/raft-gr
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { ReplicaManager } from "../placement/replica-manager.ts";
 import type { StoreRepair } from "../repair/store-repair.ts";
-import { maySpareLeaving, targetMembershipOf, targetMembershipVersion } from "./group-targets.ts";
+import {
+  maySpareLeaving,
+  type NodeLiveness,
+  targetMembershipOf,
+  targetMembershipVersion,
+} from "./group-targets.ts";
 import { deferToNextLoopTurn } from "./runtime.ts";
 import { placementSettingsOf, raftLimits } from "./timing.ts";
 
@@ -73,6 +78,7 @@ export class NodeComponents {
   readonly groupController: RaftGroupController;
   readonly replicaManager: ReplicaManager;
   readonly admission: NodeAdmission;
+  readonly liveness: NodeLiveness;
   /** No change of the partition table starts a replica before the node sets this. */
   followsTable = false;
 
@@ -87,6 +93,10 @@ export class NodeComponents {
     this.group = groups.group;
     this.metadata = groups.metadata;
     this.controller = this.#createController(foundation, host);
+    this.liveness = {
+      isAlive: (nodeId) => foundation.transport.isAlive(nodeId),
+      isGone: (record) => this.controller.isGone(record),
+    };
     this.groupController = this.#createGroupController(foundation);
     this.replicaManager = this.#createReplicaManager(foundation, host);
     this.admission = this.#createAdmission(foundation, host);
@@ -163,10 +173,7 @@ export class NodeComponents {
 
   #createGroupController({ options, transport }: NodeBaseResources): RaftGroupController {
     const { clock, scheduler, logger } = options;
-    const liveness = {
-      isAlive: (nodeId: number) => transport.isAlive(nodeId),
-      isGone: (record: NodesDocument["nodes"][number]) => this.controller.isGone(record),
-    };
+    const { liveness } = this;
     return new RaftGroupController({
       replicas: () => this.multiRaft.replicas(),
       targetOf: (status) => {

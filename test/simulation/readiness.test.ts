@@ -120,3 +120,58 @@ describe("a node", () => {
     expect(await statuses(trial)).toEqual([200, 200, undefined]);
   });
 });
+
+describe("an empty node that takes over a name", () => {
+  function replace(machine: readonly SimServer[]): void {
+    for (const server of machine) server.crash();
+    for (const server of machine) server.wipe();
+    for (const server of machine) server.start();
+  }
+
+  /** Returns how many voters of each group run, by the group's newest list of members. */
+  function countLiveVoters({ servers }: AccountCluster): number[] {
+    const all = servers.flatMap(({ cluster }) => cluster?.groups() ?? []);
+    return [...Map.groupBy(all, ({ group }) => group).values()].map((replicas) => {
+      const newest = replicas.reduce((best, each) => (each.applied > best.applied ? each : best));
+      return replicas.filter(({ replicaId }) => newest.confState.voters.includes(replicaId)).length;
+    });
+  }
+
+  test.each([
+    [3, 1],
+    [5, 1],
+    [3, 2],
+  ])("is ready only when the next of %i machines of %i may go", async (machines, threads) => {
+    const trial = await AccountCluster.start(machines, { threads, partitionCount: 6 });
+
+    for (let at = 0; at < 3 * threads; at += threads) {
+      const probed = trial.servers[at] as SimServer;
+      replace(trial.servers.slice(at, at + threads));
+      for (let i = 0; (await trial.statusOf(probed, READY)) !== 200; i++) {
+        expect(i).toBeLessThan(3_000);
+        await trial.world.runFor(20);
+      }
+      expect(countLiveVoters(trial).map((count) => count >= 3)).toEqual(Array(7).fill(true));
+    }
+
+    await trial.callAll(trial.servers[0]);
+  });
+
+  test("stays unready if a partition has lost its majority, unlike one that returns", async () => {
+    const trial = await AccountCluster.start(5);
+    const [survivor, ...lost] = trial.servers.filter(({ host }) => host?.partitionIds.includes(0));
+    replace(lost);
+    await trial.world.runFor(20_000);
+
+    survivor?.crash();
+    survivor?.start();
+    await trial.world.runFor(14_000);
+    const early = await trial.statusOf(survivor as SimServer, READY);
+    await trial.world.runFor(10_000);
+
+    expect(early).toBe(503);
+    expect(await statuses(trial)).toEqual(
+      trial.servers.map((each) => (lost.includes(each) ? 503 : 200)),
+    );
+  });
+});

@@ -1,8 +1,9 @@
-/** Decides whether a load balancer should send calls to this node. */
+/** Decides whether a load balancer should send calls to this node, and the next node may go. */
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { type Cluster, machineOf, type PartitionLog } from "#cluster";
+import type { Logger } from "#base/logger";
+import { type Cluster, type MissingVotes, machineOf, requestNodeReports } from "#cluster";
 import type { Feature, NodeParts } from "../feature.ts";
 
 const CAUGHT_UP_SERVICE = "node.caught-up";
@@ -13,10 +14,13 @@ const CAUGHT_UP_SERVICE = "node.caught-up";
 const CUT_OFF_CHECKS = 4;
 const CATCH_UP_RETRY_MS = 250;
 /**
- * A replica that has no leader in this many tries has nobody to catch up with. Its partition is
- * down on every node, and must not keep the others from being served.
+ * A group that has no leader for this long has nobody to catch up with. It is down on every node,
+ * and must not keep the others from being served.
  */
-const LEADERLESS_TRIES_MAX = 60;
+const LEADERLESS_MS = 15_000;
+/** Probes do not show the reason for a refusal, so the log repeats it at this interval. */
+const LOG_INTERVAL_MS = 30_000;
+const CATCHING_UP = "this node is catching up after its start";
 const NEIGHBOUR_TIMEOUT_MS = 1_000;
 /** A machine serves without a node that gives no answer this long after the others' start. */
 const AWAY_MS = 30_000;
@@ -24,28 +28,34 @@ const AWAY_MS = 30_000;
 /** Who has caught up since its start, as far as a node knows. */
 type CaughtUp = "nobody" | "node" | "machine";
 
-export async function openReadiness({ cluster, world }: NodeParts): Promise<Readiness> {
-  const readiness = new Readiness(cluster, world.scheduler, world.clock);
+export async function openReadiness({ cluster, world, logger }: NodeParts): Promise<Readiness> {
+  const readiness = new Readiness(cluster, world.scheduler, world.clock, logger);
   await readiness.open();
   return readiness;
 }
 
 /**
- * A node is ready once it has caught up after its start, and while it reaches a majority and its
- * disk works. None of that depends on its load: a node catches up once, and with a fixed index.
+ * A node is ready once it has caught up and votes in every group that counts on it, and while it
+ * reaches a majority and its disk works. None of that depends on its load: a node catches up once,
+ * and with a fixed index.
  */
 export class Readiness implements Feature {
   readonly #cluster: Cluster;
   readonly #scheduler: Scheduler;
   readonly #clock: Clock;
+  readonly #logger: Logger;
   readonly #closing = new AbortController();
   #caughtUp: CaughtUp = "nobody";
   #cutOffChecks = 0;
+  #reason = CATCHING_UP;
+  /** Since when none of the groups that wait for this node has had a leader. */
+  #leaderlessSinceMs: number | undefined;
 
-  constructor(cluster: Cluster, scheduler: Scheduler, clock: Clock) {
+  constructor(cluster: Cluster, scheduler: Scheduler, clock: Clock, logger: Logger) {
     this.#cluster = cluster;
     this.#scheduler = scheduler;
     this.#clock = clock;
+    this.#logger = logger;
     cluster.calls.register(CAUGHT_UP_SERVICE, async () => encodeJson(this.#caughtUp));
   }
 
@@ -69,7 +79,7 @@ export class Readiness implements Feature {
     // only a suspicion, which must not take the last nodes away from a balancer.
     if (unfitness?.cause === "link" && (!unfitness.isRecovering || areMostWell(this.#cluster)))
       return "this node's link to the others is bad";
-    return this.#caughtUp === "machine" ? undefined : "this node is catching up after its start";
+    return this.#caughtUp === "machine" ? undefined : this.#reason;
   }
 
   /** Checks whether the node reaches a majority. The node calls it every second. */
@@ -83,38 +93,41 @@ export class Readiness implements Feature {
 
   async #catchUp(): Promise<void> {
     const { signal } = this.#closing;
-    const own = Promise.all(this.#cluster.partitions().map((log) => this.#catchUpWith(log)));
-    const noted = own.then(() => {
-      if (this.#caughtUp === "nobody") this.#caughtUp = "node";
-    });
-    if (this.#cluster.membership.self.machine === undefined) await noted;
     const giveUpAtMs = this.#clock.monotonicMs() + AWAY_MS;
+    let loggedAtMs = this.#clock.monotonicMs();
     while (!signal.aborted) {
+      const missing = await this.#cluster.catchUp();
+      this.#reason = describeMissing(missing);
+      this.#caughtUp = (await this.#mustWaitFor(missing)) ? "nobody" : "node";
       const answers = await this.#askNeighbours();
+      const nowMs = this.#clock.monotonicMs();
       const isWaiting = (answer?: CaughtUp) =>
-        answer === undefined ? this.#clock.monotonicMs() < giveUpAtMs : answer === "nobody";
-      if (answers.includes("machine") || ![this.#caughtUp, ...answers].some(isWaiting)) break;
-      await sleep(this.#scheduler, CATCH_UP_RETRY_MS, signal);
-    }
-    this.#caughtUp = "machine";
-  }
-
-  /** Resolves when a replica has applied what its leader had committed when it was asked. */
-  async #catchUpWith(log: PartitionLog): Promise<void> {
-    const { signal } = this.#closing;
-    for (let leaderless = 0; leaderless < LEADERLESS_TRIES_MAX && !signal.aborted; ) {
-      const status = this.#cluster.groups().find(({ group }) => group === log.partitionId + 1);
-      if (status?.replicaId !== log.replicaId || status.failure !== undefined) return;
-      const { voters } = status.confState;
-      if (voters.length === 1 && voters[0] === log.replicaId) return;
-      try {
-        await log.readIndex();
+        answer === undefined ? nowMs < giveUpAtMs : answer === "nobody";
+      if (answers.includes("machine") || ![this.#caughtUp, ...answers].some(isWaiting)) {
+        this.#caughtUp = "machine";
         return;
-      } catch {
-        leaderless = status.leaderId === 0 && !status.isRestoring ? leaderless + 1 : 0;
+      }
+      if (nowMs - loggedAtMs >= LOG_INTERVAL_MS) {
+        loggedAtMs = nowMs;
+        this.#logger.info("Readiness checks still fail", { reason: this.#reason });
       }
       await sleep(this.#scheduler, CATCH_UP_RETRY_MS, signal);
     }
+  }
+
+  /**
+   * A node that replaces another waits even for groups without a leader: the next node to go might
+   * hold their last copy. The nodes that have kept their data serve the other partitions meanwhile.
+   */
+  async #mustWaitFor({ partitionIds, replacedNodeIds }: MissingVotes): Promise<boolean> {
+    const isReplacing = replacedNodeIds.length > 0;
+    if (!isReplacing && partitionIds.length === 0) return false;
+    if (isReplacing || (await mayHaveLeader(this.#cluster, partitionIds))) {
+      this.#leaderlessSinceMs = undefined;
+      return true;
+    }
+    this.#leaderlessSinceMs ??= this.#clock.monotonicMs();
+    return this.#clock.monotonicMs() - this.#leaderlessSinceMs < LEADERLESS_MS;
   }
 
   /** Returns the answers of this machine's other nodes, with `undefined` for one that is away. */
@@ -128,15 +141,48 @@ export class Readiness implements Feature {
       .filter(
         ({ workerState, storageState }) => workerState === "active" && storageState !== "gone",
       );
-    const answers = neighbours.map(({ nodeId }) =>
+    const answers = neighbours.map(({ nodeId, isAlive }) =>
       calls
         .call({ nodeId, service: CAUGHT_UP_SERVICE }, encodeJson({}), {
           timeoutMs: NEIGHBOUR_TIMEOUT_MS,
         })
-        .then(decodeJson<CaughtUp>, () => undefined),
+        .then(decodeJson<CaughtUp>, () => (isAlive ? ("nobody" as const) : undefined)),
     );
     return await Promise.all(answers);
   }
+}
+
+function describeMissing({ partitionIds, replacedNodeIds }: MissingVotes): string {
+  if (replacedNodeIds.length > 0) {
+    const nodes = replacedNodeIds.map((nodeId) => `N${nodeId}`).join(", ");
+    return (
+      `this node replaces ${nodes}, whose replicas are not all rebuilt yet. A partition that is ` +
+      'frozen or has lost its majority needs an operator: see "stet cluster health"'
+    );
+  }
+  const groups = partitionIds.map((id) => (id < 0 ? "the metadata" : `partition ${id}`));
+  if (groups.length === 0) return CATCHING_UP;
+  const more = groups.length > 1 ? ` and ${groups.length - 1} more` : "";
+  return `${CATCHING_UP}, with ${groups[0]}${more}`;
+}
+
+/** False only if every live node says that it leads none of these partitions. */
+async function mayHaveLeader(cluster: Cluster, partitionIds: readonly number[]): Promise<boolean> {
+  const isFollowing = cluster
+    .groups()
+    .some(
+      (each) => partitionIds.includes(each.group - 1) && each.leaderId !== 0 && !each.isStopped,
+    );
+  if (isFollowing || isCutOff(cluster)) return true;
+  const living = cluster.membership.nodes().flatMap((node) => (node.isAlive ? [node.nodeId] : []));
+  const reports = await requestNodeReports(cluster.calls, living);
+  if (reports.length < living.length) return true;
+  return reports
+    .flatMap(({ replicas }) => replicas)
+    .some(
+      (each) =>
+        partitionIds.includes(each.partitionId) && each.role === "leader" && !each.isStopped,
+    );
 }
 
 /** True if most machines are up and may lead. This node's own machine counts against that. */

@@ -1,12 +1,19 @@
 // Method: node 1 of a made-up cluster, in which each digit is a node.
 import { expect, test } from "vitest";
+import { encodeJson } from "#base/json-bytes";
 import { Readiness } from "../../../src/node/health/readiness.ts";
 import { surroundings } from "../cluster/fakes.ts";
 import { stub } from "../stub.ts";
 
 const CUT_OFF = "this node reaches no majority of its cluster";
 
-async function start(voters: string, partitions: readonly string[], fitness = {}) {
+async function start(
+  voters: string,
+  partitions: readonly string[],
+  fitness = {},
+  more = {},
+  runMs = 0,
+) {
   const { world, options } = surroundings();
   const nodesOf = (ids: string) =>
     [...ids].map((id) => ({ nodeId: Number(id), nodeName: id, isAlive: true }));
@@ -15,13 +22,18 @@ async function start(voters: string, partitions: readonly string[], fitness = {}
     calls: { register() {} },
     fitness,
     membership: { self: nodes[0], nodes: () => nodes },
-    partitions: () => [],
+    catchUp: async () => ({ partitionIds: [], replacedNodeIds: [] }),
     groups: () => [{ confState: { voters: [...voters].map(Number) } }],
     table: { partitions: partitions.map((ids) => ({ replicas: nodesOf(ids) })) },
   };
-  const readiness = new Readiness(stub(cluster), world, options.clock);
+  const readiness = new Readiness(
+    stub({ ...cluster, ...more }),
+    world,
+    options.clock,
+    options.logger,
+  );
   await readiness.open();
-  await world.runFor(0);
+  await world.runFor(runMs);
   return (living: string, checks: number) => {
     for (const node of nodes) node.isAlive = living.includes(String(node.nodeId));
     for (let i = 0; i < checks; i++) readiness.reportConditions();
@@ -76,3 +88,23 @@ test.each([
     expect(obstacleAfter(living, 1)).toBe(text);
   },
 );
+
+const BEHIND = "this node is catching up after its start, with partition 4 and 1 more";
+const LEADER = { partitionId: 4, role: "leader" };
+
+test.each([
+  ["has a leader elsewhere", LEADER, 60_000, BEHIND],
+  ["may have one on a node that does not answer", undefined, 60_000, BEHIND],
+  ["has had none for under 15 s", { ...LEADER, role: "follower" }, 14_900, BEHIND],
+  ["has had none for 15 s", { ...LEADER, role: "follower" }, 15_100, undefined],
+  ["has a stopped one", { ...LEADER, isStopped: true }, 15_100, undefined],
+  ["is the only one without", { ...LEADER, partitionId: 0 }, 15_100, undefined],
+])("a partition is awaited unless it is down: it %s", async (_, replica, runMs, text) => {
+  const call = async () => (replica ? encodeJson({ replicas: [replica] }) : Promise.reject());
+  const catchUp = async () => ({ partitionIds: [4, 5], replacedNodeIds: [] });
+  const more = { catchUp, calls: { register() {}, call } };
+
+  const obstacleAfter = await start("123", ["123"], {}, more, runMs);
+
+  expect(obstacleAfter("12345", 1)).toBe(text);
+});
