@@ -85,7 +85,7 @@ export interface RunningNode {
   countContents(): Promise<RestoredDataCounts>;
   /**
    * Stops gracefully; safe to call more than once.
-   * @param stepsMs the time that running steps get to finish. The default is five seconds.
+   * @param stepsMs the time that running steps and waiting callers get. The default is 5 s.
    */
   close(stepsMs?: number): Promise<void>;
 }
@@ -97,6 +97,8 @@ const SHUTDOWN_DELAY_MS = 1_000;
  * traffic after the third failed probe.
  */
 const WATCHED_DELAY_MS = 7_000;
+/** Any request in flight gets the rest of `shutdown-timeout`, within these bounds. */
+const DRAIN_MS = { min: 500, max: 5_000 } as const;
 
 /**
  * The longest time that a starting node waits for partition leaders before it opens the ingress.
@@ -463,7 +465,11 @@ class StetNode {
     await sleep(world.scheduler, Math.max(0, Math.min(delayMs, endMs - world.clock.monotonicMs())));
     // Signals reach the nodes of a cluster one after the other, so more may be stopping by now.
     await this.#awaitPeers();
-    await ingress.close();
+    const [stop, stepsEndMs] = [this.#stop, this.#stepsEndMs];
+    if (stop === undefined || stepsEndMs === undefined) return await ingress.close();
+    const leftMs = endMs - world.clock.monotonicMs();
+    const drainMs = Math.min(Math.max(leftMs, DRAIN_MS.min), DRAIN_MS.max);
+    await ingress.close(drainMs, (hasCallers) => stop.awaitCallers(hasCallers, stepsEndMs));
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Keeps a stopping node up while the results of steps, its own or a peer's, still need it. */
+/** Keeps a stopping node up while callers or the results of steps, also a peer's, need it. */
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
@@ -10,7 +10,7 @@ import { watchSilence } from "./peer-silence.ts";
 const PHASE_SERVICE = "node.stop-phase";
 /** The last reports get at least this long, and no longer if their majority is gone. */
 export const LAST_REPORTS_MS = 3_000;
-const POLL_MS = { own: 10, peers: 50 } as const;
+const POLL_MS = { own: 10, peers: 50, callers: 200 } as const;
 const ANSWER_MS_MAX = 500;
 /** A peer that is silent for this long counts as lost, and not as very busy. */
 const SILENT_MS_MAX = 5_000;
@@ -89,17 +89,47 @@ export class StopCoordinator {
     }
   }
 
+  /**
+   * Resolves when no caller waits at this node, or at `endMs`. This node runs no more handlers, so
+   * it gives up early unless the others go on without it: waiting would only prolong an outage.
+   */
+  async awaitCallers(hasCallers: () => boolean, endMs: number): Promise<void> {
+    const { host, world, logger } = this.#parts;
+    const { clock, scheduler } = world;
+    let servedAtMs = clock.monotonicMs();
+    let logAtMs = servedAtMs + QUIET_MS;
+    while (hasCallers() && clock.monotonicMs() < Math.min(endMs, servedAtMs + SILENT_MS_MAX)) {
+      await sleep(scheduler, POLL_MS.callers);
+      await this.#askPeers();
+      const isLeading = host.partitionIds.some((id) => host.processor(id)?.leader !== undefined);
+      if (isLeading || this.#isNeeded() || ![...this.#peers.values()].includes("running")) continue;
+      servedAtMs = clock.monotonicMs();
+      if (servedAtMs >= logAtMs) {
+        logAtMs = Number.POSITIVE_INFINITY;
+        logger.info("Waiting for calls whose callers are connected to this node");
+      }
+    }
+  }
+
   async #findDependentPeers(phases: readonly StopPhase[]): Promise<number[]> {
-    const { membership, table } = this.#parts.cluster;
-    const peers = membership.nodes().filter(({ nodeId }) => !this.#isSelf(nodeId));
-    await Promise.all(peers.map(({ nodeId }) => this.#ask(nodeId)));
-    const stays = (node: number) => this.#peers.get(node) === "running";
-    // A step may write to any partition, as when it appends to a stream.
-    const isNeeded = this.#parts.host.partitionIds.some(
-      (id) => table.find(id) !== undefined && !this.#hasMajority(id, stays),
-    );
-    if (!isNeeded) return [];
+    await this.#askPeers();
+    if (!this.#isNeeded()) return [];
     return [...this.#peers].flatMap(([node, phase]) => (phases.includes(phase) ? [node] : []));
+  }
+
+  /** Every partition here counts, since a step may write to any, as when it appends to a stream. */
+  #isNeeded(): boolean {
+    const { host, cluster } = this.#parts;
+    const stays = (node: number) => this.#peers.get(node) === "running";
+    return host.partitionIds.some(
+      (id) => cluster.table.find(id) !== undefined && !this.#hasMajority(id, stays),
+    );
+  }
+
+  async #askPeers(): Promise<void> {
+    const nodes = this.#parts.cluster.membership.nodes();
+    const peers = nodes.filter(({ nodeId }) => !this.#isSelf(nodeId));
+    await Promise.all(peers.map(({ nodeId }) => this.#ask(nodeId)));
   }
 
   async #ask(nodeId: number): Promise<void> {

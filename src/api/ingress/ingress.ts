@@ -150,10 +150,15 @@ const BODIES_BYTES_MAX = 512 * 1024 * 1024;
  */
 const ANSWERS_BYTES_MAX = 1024 * 1024 * 1024;
 const DRAIN_MS = 5_000;
+/** During shutdown, the time allowed for sending the responses of the last callers. */
+const LAST_RESPONSES_MS = 1_000;
 /** During shutdown, the time that a new connection has to send its first bytes. */
 const SILENT_MS = 200;
 /** During shutdown, the time allowed for sending the refusals of unfinished requests. */
 const ABANDON_MS = 200;
+
+/** Resolves when `hasCallers` returns false, or when waiting longer is of no use. */
+type CallerWait = (hasCallers: () => boolean) => Promise<void>;
 
 type IngressPort = "ingress" | "streams";
 
@@ -304,13 +309,26 @@ export class Ingress {
   /**
    * Stops accepting connections, lets requests in flight finish for up to `drainMs` (5 s by
    * default), and then refuses them. Idempotent.
+   *
+   * @param awaitCallers gives more time to callers that wait for a result. Streamed responses do
+   *   not count, since they may never end.
    */
-  close(drainMs = this.#options.limits.drainMs ?? DRAIN_MS): Promise<void> {
-    this.#closing ??= this.#drain(drainMs);
+  close(
+    drainMs = this.#options.limits.drainMs ?? DRAIN_MS,
+    awaitCallers?: CallerWait,
+  ): Promise<void> {
+    this.#closing ??= this.#drain(drainMs, awaitCallers);
     return this.#closing;
   }
 
-  async #drain(drainMs: number): Promise<void> {
+  #hasCallers(): boolean {
+    const isConnected = this.#listeners.some(({ counts }) => counts.open > 0);
+    return (
+      isConnected && [...this.#ports.values()].some(({ handler }) => handler.hasWaitingCallers)
+    );
+  }
+
+  async #drain(drainMs: number, awaitCallers: CallerWait | undefined): Promise<void> {
     this.#stopping.abort();
     await Promise.all(this.#listeners.map((listener) => listener.stopAccepting()));
     const drained = Promise.all(this.#listeners.map((listener) => listener.drained));
@@ -320,7 +338,12 @@ export class Ingress {
     // connected is about to send a request.
     await withTimeout(systemScheduler, SILENT_MS, drained);
     await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
-    await withTimeout(systemScheduler, drainMs, drained);
+    const usualWait = withTimeout(systemScheduler, drainMs, drained);
+    if (awaitCallers !== undefined && this.#hasCallers()) {
+      await awaitCallers(() => this.#hasCallers());
+      if (!this.#hasCallers()) await withTimeout(systemScheduler, LAST_RESPONSES_MS, drained);
+    }
+    await usualWait;
     const refusal = withCorsHeaders(ingressErrorResponse(shuttingDownError()), []);
     for (const server of this.#servers) server.abandon(refusal);
     await withTimeout(systemScheduler, ABANDON_MS, drained);

@@ -70,6 +70,7 @@ const ONLY_STREAMS = "this port serves only streams and signed links; call handl
 export class RequestHandler {
   readonly #options: RequestHandlerOptions;
   #inFlight = 0;
+  #streaming = 0;
 
   constructor(options: RequestHandlerOptions) {
     this.#options = options;
@@ -78,6 +79,11 @@ export class RequestHandler {
   /** Number of callers' requests that were admitted and have no response yet. */
   get inFlight(): number {
     return this.#inFlight;
+  }
+
+  /** True while a caller waits for a response that has not begun. */
+  get hasWaitingCallers(): boolean {
+    return this.#inFlight > this.#streaming;
   }
 
   /** Answers one exchange; never throws. */
@@ -236,12 +242,16 @@ export class RequestHandler {
     const { status, trailers } = response;
     const headers = appendCorsHeaders(response.headers, exchange.headers);
     const parts = (signal: AbortSignal) => response.parts(signal);
+    if (admission.isOfCaller) this.#streaming += 1;
     try {
       await exchange.stream({ status, headers, parts, ...(trailers && { trailers }) });
     } catch (error) {
       this.#logUnsent(exchange, error);
     }
-    if (admission.isOfCaller) this.#inFlight -= 1;
+    if (admission.isOfCaller) {
+      this.#streaming -= 1;
+      this.#inFlight -= 1;
+    }
     this.#count(admission, response);
   }
 
