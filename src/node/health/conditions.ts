@@ -56,10 +56,10 @@ export function reportClusterConditions(conditions: Conditions, cluster: Watched
   const running = groups.filter(({ isStopped }) => !isStopped);
   conditions.replace(
     "PARTITION_WITHOUT_LEADER",
-    // Do not report a replica that is installing a snapshot, since it learns of its leader only
-    // later.
-    running.flatMap(({ partition, leaderId, isRestoring }) =>
-      leaderId === 0 && !isRestoring ? [{ partition }] : [],
+    // A replica that installs a snapshot learns of its leader only later. So may a new one, which
+    // has no members until its first snapshot arrives.
+    running.flatMap(({ partition, leaderId, isRestoring, confState }) =>
+      leaderId === 0 && !isRestoring && confState.voters.length > 0 ? [{ partition }] : [],
     ),
   );
   conditions.replace(

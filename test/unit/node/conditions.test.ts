@@ -11,6 +11,7 @@ import {
 } from "#node/health/conditions";
 import { withDeploymentConditions } from "#node/health/deployment-conditions";
 import { type ProcessReadings, reportProcessConditions } from "#node/health/process-conditions";
+import { EMPTY_CONF_STATE } from "#raft";
 import type { FinishedAttempt } from "#runtime/invoker/index";
 
 /** Keeps what is reported, as `CODE subject: detail`. */
@@ -28,15 +29,17 @@ function listen() {
 
 describe("a replica", () => {
   const status = { isStopped: false, leaderId: 1, commit: 5, applied: 5, failure: undefined };
+  const confState = { ...EMPTY_CONF_STATE, voters: [1] };
   const conditionsOf = (changes: Partial<ReplicaStatus>) => {
     const { conditions, reported } = listen();
-    const groups = [{ ...status, group: 4, ...changes } as ReplicaStatus];
+    const groups = [{ ...status, confState, group: 4, ...changes } as ReplicaStatus];
     reportClusterConditions(conditions, { groups: () => groups, storageState: "ready" });
     return reported();
   };
 
   test.each([
     ["well", {}, {}],
+    ["new, and waits for its copy", { leaderId: 0, confState: EMPTY_CONF_STATE }, {}],
     ["without a leader", { leaderId: 0 }, { PARTITION_WITHOUT_LEADER: [{ partition: 3 }] }],
     [
       "stopped by a defect",
