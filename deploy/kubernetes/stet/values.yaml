@@ -1,10 +1,15 @@
+# docs/kubernetes.md is the guide.
+
 # One node by default. For a cluster: replicaCount 3 (survives the loss of one node) or 5 with
-# replication 3 (survives two); then provision it once, as the notes of the installation say.
+# replication 3 (survives two).
 replicaCount: 1
 
-# Copies that are durable before a record counts. Fixed when the cluster is provisioned; later:
-# `stet config set --replication`. Used with more than one replica.
+# Copies that are durable before a record counts. A cluster takes it when it is created, and a single
+# node when the second joins. To change it later, use `stet config set --replication`.
 replication: 2
+
+# If true, no Job creates the cluster: the pods wait for your `stet cluster provision`.
+manualProvision: false
 
 # Names of the objects; the name of the release when empty.
 fullnameOverride: ""
@@ -16,6 +21,8 @@ image:
   repository: stet
   # The appVersion of the chart when empty.
   tag: ""
+  # Such as sha256:…; it wins over the tag.
+  digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
@@ -23,9 +30,45 @@ logging:
   env_filter: info
   format: json
 
+# With either value, all ports need TLS, and a token or the nodes' certificate.
+tls:
+  # A secret with tls.crt, tls.key and ca.crt, as cert-manager makes and renews it. The certificate
+  # is for servers and clients, and names *.<name>-cluster.<namespace>.svc and the Services.
+  secretName: ""
+  # The chart makes the secret `<name>-tls`, which is valid for ten years.
+  generate: false
+
+# A secret with the private key (Ed25519, PEM) with which nodes sign their requests to workers.
+requestIdentity:
+  secretName: ""
+  key: identity.pem
+
+# Credentials come from `serviceAccount.annotations` or `envFrom`, and other settings from `config`.
+backup:
+  # Such as s3://bucket/prefix.
+  destination: ""
+  # Also archives the log, so that you can restore any second.
+  continuous: false
+
+# With `from`, an installation on empty volumes restores these backups, and pauses the cluster.
+restore:
+  from: ""
+  # A moment such as "2026-01-31T14:05:00Z", or the name of a backup. The default is the newest moment.
+  at: ""
+  backup: ""
+
+# Closes ports 9070 and 5122 to other pods. The lists hold peers, as `from` of a NetworkPolicy does.
+networkPolicy:
+  enabled: false
+  # Who reaches port 8080; everyone when empty.
+  ingressFrom: []
+  # Who reaches port 9070.
+  adminFrom: []
+  # Who reaches port 5122, such as Prometheus. Without `tls`, they can also change the cluster.
+  metricsFrom: []
+
 # Nodes refuse to start unless ports 5122 and 9070 need certificates and tokens (require-protection).
-# Turn it on for production, once `config` names the certificates. Port 8080 stays open unless
-# `config` sets ingress.require-token: see docs/tokens.md.
+# `tls` includes it. Turn it on if `config` names certificates of your own.
 requireProtection: false
 
 # Configuration file in TOML. Like `env` and `envFrom`, it overrides what the chart sets.
@@ -35,6 +78,9 @@ config: ""
 # key: worker.invoker.abort-timeout is STET_WORKER__INVOKER__ABORT_TIMEOUT.
 env: []
 envFrom: []
+
+# Flags of `stet server` for all pods, such as --unsafe-trust-clock.
+extraArgs: []
 
 storage:
   # Of each node. A disk of its own, whose fsync is fast, is worth more than anything else here.
@@ -118,14 +164,13 @@ lifecycle:
 # that setting comes from `envFrom` or `valueFrom`, which the chart cannot read.
 terminationGracePeriodSeconds: ""
 
-# The node may take a day to start: a restore that is interrupted begins again. A node that finds
-# no cluster ends by itself, after initialization-timeout.
+# The node may take a day to start: a restore that is interrupted begins again.
 startupProbe:
   httpGet:
     path: /health
     port: node
-  periodSeconds: 5
-  failureThreshold: 17280
+  periodSeconds: 1
+  failureThreshold: 86400
 # Ready once the node has caught up after its start, and while it reaches a majority. With the
 # header, the path answers as /restate/ready does; images before 0.6.0 lack that, and ignore the
 # header. The timeout is long, since a busy node is still ready.
@@ -136,7 +181,6 @@ readinessProbe:
     httpHeaders:
       - name: stet-probe
         value: ready
-  initialDelaySeconds: 5
   periodSeconds: 2
   timeoutSeconds: 5
   failureThreshold: 2
@@ -144,7 +188,7 @@ readinessProbe:
 # full answers /health with 503, which no restart cures.
 livenessProbe: {}
 
-# In effect from three replicas on.
+# Below three replicas, it takes effect only with a maxUnavailable of 1 or more.
 podDisruptionBudget:
   maxUnavailable: 1
 
@@ -153,14 +197,20 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # For a protected cluster, as the Prometheus operator defines it. The scrape then uses https.
+  # For certificates of your own, as the Prometheus operator defines it. The scrape then uses https.
   #   ca: { secret: { name: stet-metrics, key: ca.crt } }
   #   serverName: localhost
   # Prometheus connects to the address of a pod, so serverName must be a name in the certificates of
   # all nodes. Those of `stet access` all have localhost.
   tlsConfig: {}
   # A secret with a token of the role metrics. The nodes then give metrics only for a token
-  # (metrics-require-token).
+  # (metrics-require-token). With `tls`, it is `<name>-metrics` when empty.
   token:
     secretName: ""
     key: token
+
+# The alerts of deploy/monitoring, for the Prometheus operator. They cover all clusters that a
+# Prometheus scrapes, so enable them in one release.
+prometheusRule:
+  enabled: false
+  labels: {}

@@ -1,3 +1,6 @@
+{{- /* `helm upgrade --reuse-values` keeps the defaults of the older chart. So a section that 0.6.0
+lacks may be missing, and templates read it in parentheses. */ -}}
+
 {{- define "stet.fullname" -}}
 {{- default .Release.Name .Values.fullnameOverride | trunc 50 | trimSuffix "-" -}}
 {{- end -}}
@@ -24,6 +27,62 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 
 {{- define "stet.image" -}}
 {{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
+{{- with .Values.image.digest }}@{{ . }}{{ end -}}
+{{- end -}}
+
+{{- /* The secret with the nodes' certificate, or nothing without the value `tls`. */ -}}
+{{- define "stet.tlsSecret" -}}
+{{- if (.Values.tls).secretName -}}
+{{ .Values.tls.secretName }}
+{{- else if (.Values.tls).generate -}}
+{{ include "stet.fullname" . }}-tls
+{{- end -}}
+{{- end -}}
+
+{{- define "stet.scheme" -}}
+{{- if include "stet.tlsSecret" . }}https{{ else }}http{{ end -}}
+{{- end -}}
+
+{{- /* What follows a pod's name in its address. In a certificate it includes the namespace, so that
+the same authority can issue to a release of the same name elsewhere. */ -}}
+{{- define "stet.domain" -}}
+{{ include "stet.fullname" . }}-cluster
+{{- if include "stet.tlsSecret" . }}.{{ .Release.Namespace }}.svc{{ end -}}
+{{- end -}}
+
+{{- /* Commands read these variables too, so they are no presets. */ -}}
+{{- define "stet.certificateVariables" -}}
+- name: STET_TLS__CERT_FILE
+  value: /etc/stet-tls/tls.crt
+- name: STET_TLS__KEY_FILE
+  value: /etc/stet-tls/tls.key
+- name: STET_TLS__CA_FILES
+  value: /etc/stet-tls/ca.crt
+{{- end -}}
+
+{{- /* The user's `config` without its comments, the names in `env`, and `extraArgs`. */ -}}
+{{- define "stet.ownSettings" -}}
+{{ regexReplaceAll "#.*" (toString .Values.config) "" | lower }}
+{{- range .Values.env }} {{ lower .name }}{{ end }}
+{{- range .Values.extraArgs }} {{ . }}{{ end }}
+{{- end -}}
+
+{{- define "stet.hasOwnCertificate" -}}
+{{- if regexMatch "cert.file|join.token" (include "stet.ownSettings" .) }}true{{ end -}}
+{{- end -}}
+
+{{- /* Not empty if the user's settings say how the cluster forms, or shut the Job out. */ -}}
+{{- define "stet.hasOwnForming" -}}
+{{- $pattern := "auto.provision|metadata.(store.)?client[^\\[]*address" -}}
+{{- if regexMatch $pattern (include "stet.ownSettings" .) }}true{{ end -}}
+{{- include "stet.hasOwnCertificate" . -}}
+{{- end -}}
+
+{{- /* Not empty for a single pod with such settings, which creates its cluster itself. */ -}}
+{{- define "stet.provisionsItself" -}}
+{{- if not (or .Values.manualProvision (gt (int .Values.replicaCount) 1)) -}}
+{{- include "stet.hasOwnForming" . -}}
+{{- end -}}
 {{- end -}}
 
 {{- /* The first three nodes: through any of them a new one finds the cluster. Always three, so that
@@ -33,7 +92,7 @@ growing the cluster does not restart the nodes that it has. */ -}}
 {{- $separator := "" -}}
 [
 {{- range $i := until 3 -}}
-{{ $separator }}"http://{{ $name }}-{{ $i }}.{{ $name }}-cluster:5122"
+{{ $separator }}"{{ include "stet.scheme" $ }}://{{ $name }}-{{ $i }}.{{ include "stet.domain" $ }}:5122"
 {{- $separator = "," -}}
 {{- end -}}
 ]
@@ -72,5 +131,14 @@ reads durations such as 90s, 1h 30m, 10 minutes, PT10M and 00:10:00, and rounds 
 {{- int .Values.terminationGracePeriodSeconds -}}
 {{- else -}}
 {{- add (int (include "stet.shutdownSeconds" .)) 15 -}}
+{{- end -}}
+{{- end -}}
+
+{{- /* With the value `tls`, a probe over HTTP uses https, unless it names its scheme. */ -}}
+{{- define "stet.probe" -}}
+{{- if and .tls (.probe).httpGet -}}
+{{- toYaml (mergeOverwrite (dict "httpGet" (dict "scheme" "HTTPS")) .probe) -}}
+{{- else -}}
+{{- toYaml .probe -}}
 {{- end -}}
 {{- end -}}

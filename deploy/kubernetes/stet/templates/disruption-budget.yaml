@@ -1,4 +1,7 @@
-{{- if and .Values.podDisruptionBudget (ge (int .Values.replicaCount) 3) }}
+{{- /* A budget that lets a pod go suits any size, and so is there after `kubectl scale`. */}}
+{{- $budget := default (dict) .Values.podDisruptionBudget }}
+{{- $suitsAnySize := and (gt (int ($budget).maxUnavailable) 0) (not ($budget).minAvailable) }}
+{{- if and $budget (or $suitsAnySize (ge (int .Values.replicaCount) 3)) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,4 +1,6 @@
 {{- if .Values.serviceMonitor.enabled }}
+{{- $name := include "stet.fullname" . }}
+{{- $tls := include "stet.tlsSecret" . }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -21,16 +23,25 @@ spec:
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval }}
       honorLabels: true
-      {{- with .Values.serviceMonitor.tlsConfig }}
+      {{- if .Values.serviceMonitor.tlsConfig }}
       scheme: https
       tlsConfig:
-        {{- toYaml . | nindent 8 }}
+        {{- toYaml .Values.serviceMonitor.tlsConfig | nindent 8 }}
+      {{- else if $tls }}
+      scheme: https
+      tlsConfig:
+        ca:
+          secret:
+            name: {{ $tls | quote }}
+            key: ca.crt
+        # All pods have the same certificate.
+        serverName: {{ $name }}-0.{{ include "stet.domain" . }}
       {{- end }}
-      {{- if .Values.serviceMonitor.token.secretName }}
+      {{- if or $tls .Values.serviceMonitor.token.secretName }}
       authorization:
         type: Bearer
         credentials:
-          name: {{ .Values.serviceMonitor.token.secretName | quote }}
+          name: {{ default (printf "%s-metrics" $name) .Values.serviceMonitor.token.secretName | quote }}
           key: {{ .Values.serviceMonitor.token.key | quote }}
       {{- end }}
 {{- end }}

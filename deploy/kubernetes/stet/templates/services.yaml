@@ -23,7 +23,7 @@ spec:
       targetPort: admin
 ---
 # How clients reach any node that is ready. Of a type that can be reached from outside, it publishes
-# the ingress alone: the other ports have neither encryption nor authentication.
+# the ingress alone: by default, the other ports have neither encryption nor authentication.
 apiVersion: v1
 kind: Service
 metadata:
@@ -43,7 +43,7 @@ spec:
     - name: ingress
       port: 8080
       targetPort: ingress
-      appProtocol: kubernetes.io/h2c
+      appProtocol: {{ if include "stet.tlsSecret" . }}https{{ else }}kubernetes.io/h2c{{ end }}
     {{- if eq .Values.service.type "ClusterIP" }}
     - name: admin
       port: 9070

@@ -1,10 +1,20 @@
 {{- $name := include "stet.fullname" . }}
+{{- $tls := include "stet.tlsSecret" . }}
+{{- $count := int .Values.replicaCount }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $before := get (default (dict) .metadata.annotations) "stet/replica-count" }}
+{{- if and (eq $before (toString $count)) (gt (int .spec.replicas) $count) }}
+{{- fail (printf "The StatefulSet was scaled without Helm, and this upgrade would stop the added pods. Set replicaCount to %s" (toString .spec.replicas)) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels:
     {{- include "stet.labels" . | nindent 4 }}
+  annotations:
+    stet/replica-count: {{ $count | quote }}
 spec:
   replicas: {{ .Values.replicaCount }}
   serviceName: {{ $name }}-cluster
@@ -78,6 +88,11 @@ spec:
         - name: stet
           image: {{ include "stet.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- with .Values.extraArgs }}
+          args:
+            - server
+            {{- toYaml . | nindent 12 }}
+          {{- end }}
           securityContext:
             {{- toYaml .Values.securityContext | nindent 12 }}
           ports:
@@ -92,57 +107,7 @@ spec:
               containerPort: 8081
             {{- end }}
           env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            - name: SERVICE_NAME
-              value: {{ $name }}-cluster
-            # Presets: the values env, envFrom and config override them.
-            - name: STET_PRESET_NODE_NAME
-              value: $(POD_NAME)
-            - name: STET_PRESET_CLUSTER_NAME
-              value: {{ default $name .Values.clusterName | quote }}
-            - name: STET_PRESET_ADVERTISED_ADDRESS
-              value: http://$(POD_NAME).$(SERVICE_NAME):5122
-            - name: STET_PRESET_BASE_DIR
-              value: /var/lib/stet
-            - name: STET_PRESET_LOG_FILTER
-              value: {{ .Values.logging.env_filter | quote }}
-            - name: STET_PRESET_LOG_FORMAT
-              value: {{ .Values.logging.format | quote }}
-            {{- if .Values.requireProtection }}
-            - name: STET_PRESET_REQUIRE_PROTECTION
-              value: "true"
-            {{- end }}
-            {{- if .Values.streams.enabled }}
-            - name: STET_PRESET_STREAMS__BIND_ADDRESS
-              # Without the inner quotes, the node would read a list.
-              value: '"[::]:8081"'
-            {{- end }}
-            {{- with .Values.streams.advertisedAddress }}
-            - name: STET_PRESET_STREAMS__ADVERTISED_ADDRESS
-              value: {{ . | quote }}
-            {{- end }}
-            {{- if and .Values.serviceMonitor.enabled .Values.serviceMonitor.token.secretName }}
-            - name: STET_PRESET_METRICS_REQUIRE_TOKEN
-              value: "true"
-            {{- end }}
-            {{- if gt (int .Values.replicaCount) 1 }}
-            - name: STET_PRESET_AUTO_PROVISION
-              value: "false"
-            - name: STET_PRESET_DEFAULT_REPLICATION
-              value: {{ .Values.replication | quote }}
-            - name: STET_PRESET_METADATA_CLIENT__ADDRESSES
-              value: {{ include "stet.seeds" . | squote }}
-            {{- else }}
-            - name: STET_PRESET_AUTO_PROVISION
-              value: "true"
-            {{- end }}
-            {{- if .Values.config }}
-            - name: STET_CONFIG
-              value: /etc/stet/stet.toml
-            {{- end }}
+            {{- include "stet.environment" . | nindent 12 }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -156,15 +121,15 @@ spec:
           {{- end }}
           {{- with .Values.startupProbe }}
           startupProbe:
-            {{- toYaml . | nindent 12 }}
+            {{- include "stet.probe" (dict "probe" . "tls" $tls) | nindent 12 }}
           {{- end }}
           {{- with .Values.readinessProbe }}
           readinessProbe:
-            {{- toYaml . | nindent 12 }}
+            {{- include "stet.probe" (dict "probe" . "tls" $tls) | nindent 12 }}
           {{- end }}
           {{- with .Values.livenessProbe }}
           livenessProbe:
-            {{- toYaml . | nindent 12 }}
+            {{- include "stet.probe" (dict "probe" . "tls" $tls) | nindent 12 }}
           {{- end }}
           resources:
             {{- toYaml .Values.resources | nindent 12 }}
@@ -174,8 +139,18 @@ spec:
             - name: tmp
               mountPath: /tmp
             {{- if .Values.config }}
-            - name: config
+            - name: stet-config
               mountPath: /etc/stet
+              readOnly: true
+            {{- end }}
+            {{- if $tls }}
+            - name: stet-tls
+              mountPath: /etc/stet-tls
+              readOnly: true
+            {{- end }}
+            {{- if (.Values.requestIdentity).secretName }}
+            - name: stet-identity
+              mountPath: /etc/stet-identity
               readOnly: true
             {{- end }}
             {{- with .Values.extraVolumeMounts }}
@@ -185,9 +160,28 @@ spec:
         - name: tmp
           emptyDir: {}
         {{- if .Values.config }}
-        - name: config
-          configMap:
-            name: {{ $name }}-config
+        - name: stet-config
+          projected:
+            # The second source wins while it exists: it is the file of this pod's own revision.
+            sources:
+              - configMap:
+                  name: {{ $name }}-config
+              - configMap:
+                  name: {{ $name }}-config
+                  optional: true
+                  items:
+                    - key: {{ .Values.config | sha256sum | quote }}
+                      path: stet.toml
+        {{- end }}
+        {{- with $tls }}
+        - name: stet-tls
+          secret:
+            secretName: {{ . | quote }}
+        {{- end }}
+        {{- with (.Values.requestIdentity).secretName }}
+        - name: stet-identity
+          secret:
+            secretName: {{ . | quote }}
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

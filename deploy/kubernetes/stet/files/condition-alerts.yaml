@@ -1,0 +1,1 @@
+../../../monitoring/condition-alerts.yaml
