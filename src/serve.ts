@@ -14,11 +14,13 @@ import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
 import { findOwnName, refuseRunningOwner } from "#node/own-name";
 import { findProtectionError, protectionOptionsOf } from "#node/ports/open-ports";
+import { PodRemoval } from "#node/removed-pod";
 import { autoNodeCount, readMachineSize } from "#node/supervisor/auto-threads";
 import { runSupervisor, runsSeveralNodes } from "#node/supervisor/machine";
 import { extendStopTimeout } from "#node/supervisor/systemd";
 import { configureWorker } from "#node/supervisor/worker";
 import { ParentProcessLink, type SendOperatorRequest } from "#node/supervisor/worker-process";
+import type { NodeWorld } from "#node/world";
 import type { ConfigurationSources, StetConfiguration } from "#platform/config/index";
 import {
   ConfigurationError,
@@ -114,6 +116,8 @@ export async function serve(
   }
   const link = machinePart && new ParentProcessLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
+  const removal = PodRemoval.of(process.env);
+  if (removal?.isMarked) return await removal.wait(logger, stopped);
   if (link === undefined) {
     // The condition has logged the settings that are not kept, but `stet dev` hides that line.
     const unlogged = notices.filter((each) => companion !== undefined || !unkept.includes(each));
@@ -146,8 +150,7 @@ export async function serve(
       logger,
       metrics,
       conditions,
-      // A parent process restarts its nodes itself, and `stet dev` has children of its own.
-      world: link || companion ? systemWorld : { ...systemWorld, restart: runAgain },
+      world: companion ? systemWorld : withRestarts(systemWorld, request, removal),
       mayAskInstance: true,
       version: VERSION,
       certificates,
@@ -184,6 +187,23 @@ function tuneReadyProcess(memoryScale: number): void {
     backgroundScheduler.after(delayAlignedToSecondMs(performance.now()), tuneBuffers);
   };
   tuneBuffers();
+}
+
+/** Adds the ways in which a server starts again. `stet dev` has children, and so has none. */
+function withRestarts(
+  world: NodeWorld,
+  { machinePart }: ServerArguments,
+  removal: PodRemoval | undefined,
+): NodeWorld {
+  const onRemoved = (): void => {
+    if (removal === undefined) return;
+    // A further node of a machine also leaves when worker.threads is lowered.
+    if ((machinePart?.index ?? 1) === 1) removal.mark();
+    if (machinePart === undefined) runAgain();
+    process.exit(1);
+  };
+  // A parent process restarts its nodes itself.
+  return machinePart ? { ...world, onRemoved } : { ...world, onRemoved, restart: runAgain };
 }
 
 /** Replaces this process by a new run of the same command, under the same process id. */

@@ -16,8 +16,15 @@ import {
   registerNode,
 } from "../membership/register-node.ts";
 import { editDocument } from "../metadata/edit-document.ts";
-import type { Metadata } from "../metadata/metadata.ts";
+import type { Metadata, MetadataDocument } from "../metadata/metadata.ts";
+import {
+  decodePartitionTable,
+  encodePartitionTable,
+  PARTITION_TABLE_DOCUMENT,
+} from "../placement/partition-table-codec.ts";
+import type { Replication } from "../placement/replication.ts";
 import { readRestoreOrigin } from "./cluster-seed.ts";
+import { replicationAfterGrowth } from "./first-growth.ts";
 
 /** A node's request to join, which may be forwarded to the leader of the metadata group. */
 interface ForwardedRegistration extends NodeRegistration {
@@ -30,6 +37,7 @@ export interface NodeAdmissionOptions {
   readonly metadata: Metadata;
   readonly clusterFingerprint: bigint;
   readonly nodeId: number;
+  readonly defaultReplication: Replication | undefined;
   /** Node that leads the metadata group, when one is known. */
   leaderNode(): number | undefined;
   /** Whether this node, as the metadata leader, has seen the given node dead for a while. */
@@ -103,17 +111,43 @@ export class NodeAdmission {
     return decodeJson(reply) as JoinReply;
   }
 
+  #apply(document: NodesDocument, registration: NodeRegistration): RegistrationResult {
+    return registerNode(document, registration, {
+      isTaken: (nodeId) => nodeId === this.#options.nodeId || !this.#options.isSurelyDead(nodeId),
+    });
+  }
+
+  /** This precedes the registration, which the node repeats after a crash in between. */
+  async #raiseReplicationFor(registration: NodeRegistration): Promise<void> {
+    const { metadata, defaultReplication } = this.#options;
+    const nodes = await metadata.get(NODES_DOCUMENT);
+    if (nodes === undefined) return;
+    const before = decodeNodesDocument(nodes.contents);
+    const result = this.#apply(before, registration);
+    if (result.kind === "refused") return;
+    const change = { before, after: result.document };
+    const raise = (document: MetadataDocument | undefined) => {
+      // Nodes that join before the first table are part of the new cluster, as it was requested.
+      if (document === undefined) return undefined;
+      const table = decodePartitionTable(document.contents, document.version);
+      const replication = replicationAfterGrowth(change, table.replication, defaultReplication);
+      return replication && encodePartitionTable({ ...table, replication });
+    };
+    // Most registrations change nothing, which the local copy shows without a round trip.
+    if (raise(await metadata.get(PARTITION_TABLE_DOCUMENT)) === undefined) return;
+    await editDocument(metadata, PARTITION_TABLE_DOCUMENT, raise);
+  }
+
   async #decide(registration: NodeRegistration): Promise<JoinReply> {
-    const { metadata, clusterFingerprint, nodeId: self } = this.#options;
+    const { metadata, clusterFingerprint } = this.#options;
+    await this.#raiseReplicationFor(registration);
     let result: RegistrationResult | undefined;
     await editDocument(metadata, NODES_DOCUMENT, (document) => {
       if (document === undefined) {
         throw new ClusterError("NOT_PROVISIONED", "The cluster is still being provisioned");
       }
       const before = decodeNodesDocument(document.contents);
-      result = registerNode(before, registration, {
-        isTaken: (nodeId) => nodeId === self || !this.#options.isSurelyDead(nodeId),
-      });
+      result = this.#apply(before, registration);
       if (result.kind === "refused") throw new ClusterError(result.code, result.reason);
       return isSame(before, result.document) ? undefined : encodeNodesDocument(result.document);
     });

@@ -62,7 +62,9 @@ const ALONE =
   "require-protection or auto-provision = false. If it is new or restores a backup, run " +
   '"stet cluster provision" once';
 const ADVICE: Readonly<Record<ProvisioningMode, string>> = {
-  never: "provision it, or correct the addresses",
+  never:
+    "start its other nodes, or correct the addresses. Only if no node has " +
+    'a cluster, run "stet cluster provision"',
   "when-chosen":
     "waiting for the nodes that are named here, which may have one; if they do not, start them, " +
     'or run "stet cluster provision"',

@@ -229,10 +229,11 @@ export class NodeComponents {
   }
 
   #createAdmission(
-    { directory, transport }: NodeBaseResources,
+    { options, directory, transport }: NodeBaseResources,
     host: NodeComponentsHost,
   ): NodeAdmission {
     return new NodeAdmission({
+      defaultReplication: options.defaultReplication,
       calls: transport,
       metadata: this.metadata,
       clusterFingerprint: host.membership.clusterFingerprint,

@@ -136,7 +136,7 @@ async function openTransport(
       // Stop this node only if the peer's refusal is permanent. The transport logs temporary
       // refusals, which mean that a node has a new id or is starting.
       if (!FATAL_REFUSALS.has(error.code)) return;
-      logger.error("A peer rejects this node", { address, error });
+      logger.warn("A peer rejects this node", { address, reason: error.message });
       options.onFatal(error);
     },
   });

@@ -24,6 +24,7 @@ import {
 } from "../placement/placement-table.ts";
 import {
   explainImpossibleReplication,
+  REGIONS_FORMAT,
   type Replication,
   replicationWarning,
   voterCountFor,
@@ -51,10 +52,6 @@ import {
 } from "./table-editor.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
-/**
- * The first storage format in which the partition table may store a region count (`regionCopies`).
- */
-const REGIONS_FORMAT = 6;
 
 /** Handles operators' calls about partitions and cluster-wide settings. */
 export class PartitionOperatorService {

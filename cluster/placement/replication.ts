@@ -23,6 +23,11 @@ export interface Replication {
 /** A single replica, which tolerates no failure. */
 export const SINGLE_COPY: Replication = Object.freeze({ nodeCopies: 1, zoneCopies: 1 });
 
+/**
+ * The first storage format in which the partition table may store a region count (`regionCopies`).
+ */
+export const REGIONS_FORMAT = 6;
+
 /** The maximum number of copies. A larger majority would be slower, and no safer in practice. */
 const COPIES_MAX = 16;
 

@@ -472,6 +472,8 @@ class StetNode {
    */
   #end(error: Error): void {
     const { logger, world } = this.#options;
+    const isRemoved = "code" in error && error.code === "NODE_REMOVED";
+    if (isRemoved && this.#closing === undefined) world.onRemoved?.();
     logger.error("Stopped by a fatal error", { error });
     if (this.#closing === undefined && this.#prepareRestart?.(error)) world.restart?.();
     world.end(error);

@@ -56,6 +56,8 @@ export interface NodeWorld {
   openPorts(options: NodePortsOptions): NodePorts;
   /** Replaces the process by a new run of the program. It returns only if it cannot. */
   restart?(): void;
+  /** Called before `end` if the cluster has removed this node. It need not return. */
+  onRemoved?(): void;
   /** Exits the process immediately, since the state in memory can no longer be trusted. */
   end(error: Error): void;
 }

@@ -23,6 +23,22 @@ test("a single node that grows says that its only copies are spread, until they 
   expect(trial.servers.flatMap(codesOf)).toEqual([]);
 });
 
+test.each([1, 2])(
+  "a single machine of %i nodes takes its default-replication as it grows",
+  async (threads) => {
+    const trial = await AccountCluster.start(1, { threads });
+    await trial.operate("config.set", { nodeCopies: 1 });
+
+    trial.cluster.grow();
+    trial.cluster.grow();
+    await trial.world.runFor(40_000);
+
+    expect(await trial.operate("config.get")).toMatchObject({ replication: { nodeCopies: 2 } });
+    for (const server of trial.servers.slice(0, threads)) server.crash();
+    await trial.callAll(trial.servers[2]);
+  },
+);
+
 test.each([
   [3, ["The loss of either of the 2 nodes stops calls: a replication of 2 needs 3 to survive one"]],
   [4, []],

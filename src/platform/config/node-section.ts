@@ -120,7 +120,8 @@ export const nodeShape = {
         "majority of the replicas: 2 means three replicas on three nodes, and survives the loss " +
         "of one node; 3 means five replicas on five nodes, and survives the loss of " +
         'two. Two regions or zones need nodes in three, each with its location; "stet ' +
-        'cluster health" says if they are not kept. Change it later with "stet config set ' +
+        'cluster health" says if they are not kept. A single machine with one copy takes it ' +
+        'when a second joins. Change it later with "stet config set ' +
         '--replication". Unset: 2 if the node that creates the cluster knows of three ' +
         "machines or more, and otherwise 1.",
     ),

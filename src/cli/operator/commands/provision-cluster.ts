@@ -20,6 +20,8 @@ interface ProvisionOptions {
 
 /** The timeout is long because a cluster that starts from snapshots downloads them first. */
 const CREATE_TIMEOUT = "10m";
+const ATTEMPTS_MAX = 30;
+const RETRY_MS = 1_000;
 
 export function provisionCommand(): Command {
   const command = withRequestTimeout(
@@ -37,6 +39,32 @@ export function provisionCommand(): Command {
 }
 
 async function provision(run: CommandRun<ProvisionOptions>): Promise<ExitCode> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await provisionOnce(run);
+    } catch (error) {
+      if (attempt === ATTEMPTS_MAX || !(await isBeingCreated(run, error))) throw error;
+      await run.environment.pause(RETRY_MS);
+    }
+  }
+}
+
+/** Whether a request failed because another client, such as the chart's Job, was just before it. */
+async function isBeingCreated(
+  { cluster }: CommandRun<ProvisionOptions>,
+  error: unknown,
+): Promise<boolean> {
+  const { code } = error as { readonly code?: string };
+  // A new member reports its settings only once it has a partition table.
+  if (code === "NOT_PROVISIONED" || code === "NOT_SUPPORTED") {
+    return (await cluster.findWaiting()) === undefined;
+  }
+  if (code !== "ALREADY_PROVISIONED" || (await cluster.findWaiting()) === undefined) return false;
+  await cluster.reset();
+  return (await cluster.findWaiting()) === undefined;
+}
+
+async function provisionOnce(run: CommandRun<ProvisionOptions>): Promise<ExitCode> {
   const { cluster, options } = run;
   const request = requestOf(options);
   const address = await cluster.findWaiting();

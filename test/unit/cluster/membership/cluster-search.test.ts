@@ -71,7 +71,9 @@ describe("a node that finds no cluster", () => {
     const { warnings } = await searchInVain(refused, 12_000);
 
     const fields = { seeds: [`${SEED}: connect ECONNREFUSED`] };
-    const message = "Still no cluster: provision it, or correct the addresses";
+    const message =
+      "Still no cluster: start its other nodes, or correct the addresses. Only if no node has " +
+      'a cluster, run "stet cluster provision"';
     expect(warnings).toEqual([
       { message, fields },
       { message, fields },
