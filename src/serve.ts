@@ -122,8 +122,7 @@ export async function serve(
     // The condition has logged the settings that are not kept, but `stet dev` hides that line.
     const unlogged = notices.filter((each) => companion !== undefined || !unkept.includes(each));
     for (const notice of unlogged) logger[notice.level](notice.message);
-    process.on("SIGUSR1", () => printToStderr(dumpConfiguration(values)));
-    process.on("SIGHUP", () => logger.info("Ignored SIGHUP: stop with SIGTERM or SIGINT"));
+    answerOtherSignals(logger, values);
     void stopped.then(() => extendStopTimeout(configuration.node, process.env, logger));
     try {
       await joinProtectedCluster(configuration, logger, stopped);
@@ -175,6 +174,11 @@ export async function serve(
   tuneReadyProcess(configuration.worker.memoryScale);
   await stop;
   return await closeWithin(node, shutdownTimeoutMs, { logger, awaitsSteps: !companion });
+}
+
+function answerOtherSignals(logger: Logger, values: LocatedConfiguration["values"]): void {
+  process.on("SIGUSR1", () => printToStderr(dumpConfiguration(values)));
+  process.on("SIGHUP", () => logger.info("Ignored SIGHUP: stop with SIGTERM or SIGINT"));
 }
 
 function tuneReadyProcess(memoryScale: number): void {

@@ -18,7 +18,8 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
     "test/integration/deploy/local-cluster.test.ts",
   ],
   [/^stet cluster provision/, "test/integration/deploy/local-cluster.test.ts"],
-  [/^(docker compose|helm|kubectl) /, "make manifests"],
+  [/^docker compose /, "make manifests"],
+  [/^(helm|kubectl) /, "make kubernetes"],
   // Compared with the files that they use.
   [/^docker (build|run)\b/, "test/unit/deploy"],
   [/^stet (dev|new)/, "test/integration/cli/dev.test.ts"],

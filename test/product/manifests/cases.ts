@@ -41,6 +41,22 @@ export const CASES: readonly { readonly name: string; readonly values: YamlMap }
     },
   },
   {
+    name: "protected by a secret, and restored",
+    values: {
+      replicaCount: 3,
+      image: { digest: `sha256:${"a".repeat(64)}` },
+      extraArgs: ["--unsafe-trust-clock"],
+      tls: { secretName: "stet-tls" },
+      requestIdentity: { secretName: "stet-identity" },
+      backup: { destination: "s3://bucket/prefix", continuous: true },
+      restore: { from: "s3://bucket/prefix", at: "2026-01-31T14:05:00Z" },
+      networkPolicy: { enabled: true, adminFrom: [{ podSelector: {} }] },
+      serviceMonitor: { enabled: true },
+      prometheusRule: { enabled: true },
+    },
+  },
+  { name: "formed by its own settings", values: { config: "auto-provision = true\n" } },
+  {
     name: "placed",
     values: {
       imagePullSecrets: [{ name: "registry" }],

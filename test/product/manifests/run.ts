@@ -8,7 +8,6 @@ import { renderChart, type YamlMap } from "#fixtures/deploy/chart";
 import { explainUsage, readFlags } from "#fixtures/usage-error";
 import { commandsFor } from "../examples/page-commands.ts";
 import { CASES } from "./cases.ts";
-import { checkExec } from "./exec.ts";
 
 const USAGE = `Usage: node test/product/manifests/run.ts
 
@@ -39,12 +38,12 @@ async function main(): Promise<number> {
   }
   mkdirSync(BUILT, { recursive: true });
   const sources = join(import.meta.dirname, "go");
-  const packages = ["helm.sh/helm/v3/cmd/helm", "k8s.io/kubernetes/cmd/kubectl", "."];
+  const packages = ["helm.sh/helm/v3/cmd/helm", "."];
   await run("go", ["-C", sources, "build", "-o", `${BUILT}/`, ...packages]);
   const checks = [
     ...CASES.map(({ name, values }) => [`chart, ${name}`, () => checkChart(name, values)] as const),
     ...commandsFor("make manifests").map(
-      (command) => [command.replace(/\s+/g, " "), () => checkCommand(command)] as const,
+      (command) => [command.replace(/\s+/g, " "), () => checkCompose(command)] as const,
     ),
   ];
   let failed = 0;
@@ -94,7 +93,9 @@ async function checkChart(name: string, values: YamlMap): Promise<void> {
   await helm("lint", "--strict", "--quiet", "--values", file, CHART);
   const rendered = await readManifests(await helm("template", "stet", CHART, "--values", file));
   // Tests of the chart render it without Helm.
-  const own = [...renderChart(values).manifests.values()];
+  const own = [...renderChart(values).manifests.values()].map((each) =>
+    parseWithoutHash(JSON.stringify(each)),
+  );
   const other = own.find((manifest) => !rendered.some((each) => isDeepStrictEqual(each, manifest)));
   if (other === undefined && own.length === rendered.length) return;
   throw new Error(`renderChart makes something else of it: ${JSON.stringify(other)}`);
@@ -102,24 +103,19 @@ async function checkChart(name: string, values: YamlMap): Promise<void> {
 
 async function readManifests(text: string): Promise<readonly unknown[]> {
   const found = await run(join(BUILT, "manifests"), ["kubernetes"], text);
-  return found
-    .trim()
-    .split("\n")
-    .map((line) => JSON.parse(line));
+  return found.trim().split("\n").map(parseWithoutHash);
 }
 
-/** What a page shows, as far as it goes without a cluster and an engine. */
-async function checkCommand(command: string): Promise<void> {
-  const shown = command.replaceAll("\\\n", "").replaceAll(/<.*?>/g, "example.com");
-  const [program, ...words] = shown.split(/\s+/);
-  if (program === "helm") await readManifests(await helm("template", ...words.slice(1)));
-  else if (program === "kubectl") await checkExec(join(BUILT, "kubectl"), words);
-  else await checkCompose(words.slice(1));
+/** The Job's name has a hash of its text, which the two renderers format differently. */
+function parseWithoutHash(json: string): unknown {
+  return JSON.parse(json.replaceAll(/-provision-[0-9a-f]{8}/g, "-provision-hash"));
 }
 
-async function checkCompose(words: readonly string[]): Promise<void> {
+/** What a page shows, as far as it goes without an engine. */
+async function checkCompose(command: string): Promise<void> {
+  const words = command.split(/\s+/).slice(2);
   const options = { file: { type: "string" }, profile: { type: "string" } } as const;
-  const { values } = parseArgs({ args: [...words], options, strict: false });
+  const { values } = parseArgs({ args: words, options, strict: false });
   const { file, profile } = values;
   const chosen = profile === undefined ? [] : [String(profile)];
   const services = await run(join(BUILT, "manifests"), ["compose", String(file), ...chosen]);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { loadConfiguration } from "#platform/config/load";
 import { COMMANDS } from "../../../deploy/packages/image.ts";
 import type { YamlMap } from "../../fixtures/deploy/chart.ts";
-import { renderChart } from "../../fixtures/deploy/chart.ts";
+import { containerOf, renderChart, variablesOf } from "../../fixtures/deploy/chart.ts";
 import { readDeployFile } from "../../fixtures/deploy/files.ts";
 import { findStubborn } from "../../fixtures/deploy/overrides.ts";
 
@@ -42,14 +42,7 @@ function setOf(chart: ReturnType<typeof renderChart>) {
 
 /** The environment as the first pod sees it. */
 function environmentOf(chart: ReturnType<typeof renderChart>): Record<string, string> {
-  const environment: Record<string, string> = {};
-  for (const { name, value } of setOf(chart).container.env) {
-    environment[name] = (value ?? "stet-0").replaceAll(
-      /\$\((\w+)\)/g,
-      (_, variable: string) => environment[variable] ?? "",
-    );
-  }
-  return environment;
+  return variablesOf(containerOf(chart, "StatefulSet"));
 }
 
 function load(environment: Record<string, string>) {
@@ -155,7 +148,6 @@ describe("the chart's nodes", () => {
       seedAddresses: [0, 1, 2].map((i) => `http://stet-${i}.stet-cluster:5122`),
     });
     expect(configuration.node.listener.advertisedAddress).toBe("http://stet-0.stet-cluster:5122");
-    expect(three.notes).toContain("stet cluster provision --address http://localhost:5122");
   });
 
   test("let every setting of the user override those of the chart", () => {
@@ -175,14 +167,7 @@ describe("the chart's nodes", () => {
     const five = setOf(renderChart({ replicaCount: 5 }));
 
     expect({ ...five.spec, replicas: 3 }).toEqual(setOf(three).spec);
-  });
-
-  test("are provisioned by themselves when there is one", () => {
-    const { configuration, notices } = load(environmentOf(one));
-
-    expect(notices).toEqual([]);
-    expect(configuration.node).toMatchObject({ autoProvision: true, seedAddresses: [] });
-    expect(one.notes).not.toContain("provision");
+    expect({ ...five.spec, replicas: 1 }).toEqual(setOf(one).spec);
   });
 
   test("read a configuration file and restart when it changes", () => {
@@ -192,7 +177,7 @@ describe("the chart's nodes", () => {
     expect(manifest(chart, "ConfigMap/stet-config")["data"]).toEqual({ "stet.toml": config });
     expect(environmentOf(chart)["STET_CONFIG"]).toBe("/etc/stet/stet.toml");
     expect(setOf(chart).container.volumeMounts).toContainEqual({
-      name: "config",
+      name: "stet-config",
       mountPath: "/etc/stet",
       readOnly: true,
     });
@@ -269,12 +254,18 @@ describe("the chart's services", () => {
 });
 
 describe("the chart's options", () => {
-  test("a disruption budget comes with the third node and can be turned off", () => {
+  test("a disruption budget is there at any size that it cannot block, and can be turned off", () => {
     expect(manifest(three, "PodDisruptionBudget/stet")["spec"]).toMatchObject({
       maxUnavailable: 1,
       selector: { matchLabels: { "app.kubernetes.io/instance": "stet" } },
     });
-    expect(renderChart({ replicaCount: 2 }).manifests.has("PodDisruptionBudget/stet")).toBe(false);
+    expect(one.manifests.has("PodDisruptionBudget/stet")).toBe(true);
+    const podDisruptionBudget = { maxUnavailable: null, minAvailable: 2 };
+    const strict = [2, 3].map((replicaCount) => renderChart({ replicaCount, podDisruptionBudget }));
+    expect(strict.map((each) => each.manifests.has("PodDisruptionBudget/stet"))).toEqual([
+      false,
+      true,
+    ]);
     const without = renderChart({ replicaCount: 3, podDisruptionBudget: null });
     expect(without.manifests.has("PodDisruptionBudget/stet")).toBe(false);
   });

@@ -2,10 +2,7 @@ module stet.test/product/manifests
 
 go 1.26.0
 
-tool (
-	helm.sh/helm/v3/cmd/helm
-	k8s.io/kubernetes/cmd/kubectl
-)
+tool helm.sh/helm/v3/cmd/helm
 
 // Libraries of Kubernetes are released with it, under numbers of their own.
 replace (

@@ -22,9 +22,15 @@ import (
 	"k8s.io/kubernetes/pkg/apis/apps"
 	_ "k8s.io/kubernetes/pkg/apis/apps/install"
 	appsvalidation "k8s.io/kubernetes/pkg/apis/apps/validation"
+	"k8s.io/kubernetes/pkg/apis/batch"
+	_ "k8s.io/kubernetes/pkg/apis/batch/install"
+	batchvalidation "k8s.io/kubernetes/pkg/apis/batch/validation"
 	"k8s.io/kubernetes/pkg/apis/core"
 	_ "k8s.io/kubernetes/pkg/apis/core/install"
 	corevalidation "k8s.io/kubernetes/pkg/apis/core/validation"
+	"k8s.io/kubernetes/pkg/apis/networking"
+	_ "k8s.io/kubernetes/pkg/apis/networking/install"
+	networkingvalidation "k8s.io/kubernetes/pkg/apis/networking/validation"
 	"k8s.io/kubernetes/pkg/apis/policy"
 	_ "k8s.io/kubernetes/pkg/apis/policy/install"
 	policyvalidation "k8s.io/kubernetes/pkg/apis/policy/validation"
@@ -84,6 +90,9 @@ func readManifest(decoder runtime.Decoder, document []byte) error {
 	if head.Kind == "ServiceMonitor" {
 		return yaml.UnmarshalStrict(document, &monitoring.ServiceMonitor{})
 	}
+	if head.Kind == "PrometheusRule" {
+		return yaml.UnmarshalStrict(document, &monitoring.PrometheusRule{})
+	}
 	object, _, err := decoder.Decode(document, nil, nil)
 	if err != nil {
 		return err
@@ -98,6 +107,18 @@ func validate(object runtime.Object) field.ErrorList {
 		each.Namespace = "default"
 		options := pod.GetValidationOptionsFromPodTemplate(&each.Spec.Template, nil)
 		return appsvalidation.ValidateStatefulSet(each, appsvalidation.StatefulSetValidationOptions{}, options)
+	case *batch.Job:
+		// The API server adds the selector, so the Job is checked as a template, which has none.
+		each.Spec.ManualSelector = nil
+		options := pod.GetValidationOptionsFromPodTemplate(&each.Spec.Template, nil)
+		return batchvalidation.ValidateJobTemplateSpec(&batch.JobTemplateSpec{Spec: each.Spec}, nil, nil, options)
+	case *core.Pod:
+		each.Namespace = "default"
+		options := pod.GetValidationOptionsFromPodSpecAndMeta(&each.Spec, nil, &each.ObjectMeta, nil)
+		return corevalidation.ValidatePodCreate(each, options)
+	case *networking.NetworkPolicy:
+		each.Namespace = "default"
+		return networkingvalidation.ValidateNetworkPolicy(each, networkingvalidation.NetworkPolicyValidationOptions{})
 	case *core.ConfigMap:
 		each.Namespace = "default"
 		return corevalidation.ValidateConfigMap(each)

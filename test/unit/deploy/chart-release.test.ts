@@ -1,0 +1,199 @@
+// What the chart renders over the life of a release, and for the values that protect it.
+import { describe, expect, test } from "vitest";
+import {
+  type ClusterState,
+  containerOf,
+  renderChart,
+  variablesOf,
+  type YamlMap,
+} from "#fixtures/deploy/chart";
+import { loadConfiguration } from "#platform/config/load";
+
+function settingsOf(values: YamlMap) {
+  const environment = variablesOf(containerOf(renderChart(values), "StatefulSet"));
+  return loadConfiguration({ environment, hostName: "host", readFile: () => "" }).values;
+}
+
+const upgrade = (objects: Record<string, YamlMap> = {}) => ({ isUpgrade: true, objects });
+
+describe("the Job that creates the cluster", () => {
+  const permit = { "ConfigMap/stet-provision": { data: { job: "first" } } };
+  const stuck = { ...permit, "Job/first": { status: { active: 1 } } };
+
+  test.each<[string, boolean, ClusterState]>([
+    ["an installation", true, {}],
+    [
+      "an installation beside a further volume",
+      false,
+      { objects: { "PersistentVolumeClaim/storage-stet-1": { spec: {} } } },
+    ],
+    ["an upgrade from 0.6.0", false, upgrade()],
+    ["an upgrade after a failed installation", true, upgrade(stuck)],
+    [
+      "an upgrade after its success",
+      false,
+      upgrade({ ...permit, "Job/first": { status: { succeeded: 1 } } }),
+    ],
+    ["an upgrade after it was deleted", false, upgrade(permit)],
+    [
+      "an upgrade of ready pods",
+      false,
+      upgrade({
+        ...stuck,
+        "StatefulSet/stet": {
+          metadata: { annotations: {} },
+          spec: { replicas: 1 },
+          status: { readyReplicas: 1 },
+        },
+      }),
+    ],
+  ])("in %s has a permit: %s", (_, expected, state) => {
+    const chart = renderChart({}, "stet", state);
+
+    expect(containerOf(chart, "Job") !== undefined).toBe(expected);
+    expect(chart.manifests.get("ConfigMap/stet-provision")?.["data"]).toEqual({
+      job: expected ? expect.stringMatching(/^stet-provision-/) : "",
+    });
+    expect(chart.notes.includes("stet cluster provision")).toBe(!expected);
+  });
+
+  test.each<YamlMap>([
+    { config: "auto-provision = true" },
+    { config: '[metadata-client]\ntype = "replicated"\naddresses = ["http://other:5122"]' },
+    { config: '[tls]\ncert-file = "node.crt"' },
+    { env: [{ name: "RESTATE_METADATA_CLIENT__ADDRESSES", value: '["http://other:5122"]' }] },
+    { extraArgs: ["--join-token", "any"] },
+  ])("gives way to %j, with the presets of 0.6.0", (values) => {
+    const presets = [1, 3].map((replicaCount) => settingsOf({ ...values, replicaCount }));
+
+    expect(containerOf(renderChart(values), "Job")).toBeUndefined();
+    expect(presets.map((each) => each["auto-provision"])).toEqual([true, false]);
+  });
+
+  test("gives way to manualProvision, but not to a comment", () => {
+    expect(containerOf(renderChart({ manualProvision: true }), "Job")).toBeUndefined();
+    expect(containerOf(renderChart({ config: "# auto-provision = true" }), "Job")).toBeDefined();
+  });
+});
+
+describe("an upgrade", () => {
+  test("does not undo kubectl scale unless replicaCount has changed", () => {
+    const metadata = { annotations: { "stet/replica-count": "1" } };
+    const render = (replicaCount: number, replicas: number) => () =>
+      renderChart(
+        { replicaCount },
+        "stet",
+        upgrade({ "StatefulSet/stet": { metadata, spec: { replicas } } }),
+      );
+
+    expect(render(1, 3)).toThrow("Set replicaCount to 3");
+    expect(render(1, 1)).not.toThrow();
+    expect(render(3, 5)).not.toThrow();
+  });
+
+  test.each<YamlMap>([{ "stet.toml": "good" }, { "stet.toml": "bad", abc: "good" }])(
+    "keeps the first pod's file out of %j",
+    (data) => {
+      const state = upgrade({
+        "Pod/stet-0": { metadata: { annotations: { "checksum/config": "abc" } } },
+        "ConfigMap/stet-config": { data },
+      });
+
+      const { manifests } = renderChart({ config: "new" }, "stet", state);
+
+      expect(manifests.get("ConfigMap/stet-config")?.["data"]).toEqual({
+        abc: "good",
+        "stet.toml": "new\n",
+      });
+    },
+  );
+
+  test("keeps the generated certificate, which helm template cannot", () => {
+    const values = { tls: { generate: true } };
+    const data = { "tls.crt": "first" };
+    const state = upgrade({ "ConfigMap/": { items: [] }, "Secret/stet-tls": { data } });
+
+    expect(renderChart(values, "stet", state).manifests.get("Secret/stet-tls")).toMatchObject({
+      data,
+    });
+    expect(() => renderChart(values)).toThrow("Name a secret in tls.secretName");
+  });
+
+  test("needs none of the sections that the values of 0.6.0 lack", () => {
+    const sections = "tls requestIdentity backup restore networkPolicy prometheusRule".split(" ");
+
+    const chart = renderChart(Object.fromEntries(sections.map((name) => [name, null])));
+
+    expect(chart.manifests).toEqual(renderChart().manifests);
+  });
+});
+
+test("probes, the monitor and the notes follow tls", () => {
+  const chart = renderChart({ tls: { secretName: "own" }, serviceMonitor: { enabled: true } });
+
+  expect(containerOf(chart, "StatefulSet")).toMatchObject({
+    readinessProbe: { httpGet: { scheme: "HTTPS", port: "ingress" } },
+  });
+  const tlsConfig = {
+    ca: { secret: { name: "own" } },
+    serverName: "stet-0.stet-cluster.default.svc",
+  };
+  expect(chart.manifests.get("ServiceMonitor/stet")?.["spec"]).toMatchObject({
+    endpoints: [{ tlsConfig, authorization: { credentials: { name: "stet-metrics" } } }],
+  });
+  expect(chart.notes).toContain("https://stet.default:8080");
+});
+
+test("the values for protection, backups and a restore become settings", () => {
+  const settings = settingsOf({
+    tls: { secretName: "own" },
+    requestIdentity: { secretName: "key" },
+    backup: { destination: "s3://new", continuous: true },
+    restore: { from: "s3://old", backup: "nightly" },
+  });
+
+  expect(settings).toMatchObject({
+    "require-protection": true,
+    tls: { "allowed-subject-names": ["*.stet-cluster.default.svc"] },
+    ingress: { "require-token": true, "require-tls": true },
+    backup: { destination: "s3://new", continuous: true },
+    worker: {
+      invoker: { "request-identity-private-key-pem-file": "/etc/stet-identity/identity.pem" },
+      snapshots: { restore: "paused", "restore-from": "s3://old", "restore-backup": "nightly" },
+    },
+  });
+  expect(() => renderChart({ restore: { backup: "nightly" } })).toThrow("need restore.from");
+});
+
+test("the server gets its digest and flags", () => {
+  const chart = renderChart({
+    image: { tag: "1", digest: "sha256:a" },
+    extraArgs: ["--production"],
+  });
+
+  expect(containerOf(chart, "StatefulSet")).toMatchObject({
+    image: "stet:1@sha256:a",
+    args: ["server", "--production"],
+  });
+});
+
+test("the network policy opens the admin and node ports only to those that the values name", () => {
+  const from = [{ podSelector: { matchLabels: { app: "mine" } } }];
+  const rulesOf = (networkPolicy: YamlMap) => {
+    const spec = renderChart({ networkPolicy }).manifests.get("NetworkPolicy/stet")?.["spec"];
+    return (spec as { ingress: YamlMap[] }).ingress.slice(1);
+  };
+
+  expect(rulesOf({ enabled: true })).toEqual([{ ports: [{ port: 8080 }] }]);
+  expect(rulesOf({ enabled: true, ingressFrom: from, adminFrom: from, metricsFrom: from })).toEqual(
+    [8080, 9070, 5122].map((port) => ({ ports: [{ port }], from })),
+  );
+});
+
+test("the rules have the alerts of both files", () => {
+  const { manifests } = renderChart({ prometheusRule: { enabled: true } });
+
+  expect(JSON.stringify(manifests.get("PrometheusRule/stet"))).toMatch(
+    /StetStorageFull.*StetNodeDown/,
+  );
+});
