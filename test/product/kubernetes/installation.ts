@@ -13,7 +13,6 @@ import { until } from "./until.ts";
 
 /** By default, a single pod would reserve all of a small machine. */
 export const SMALL = "--set resources.requests.cpu=200m,resources.requests.memory=256Mi";
-export const ROLLOUT_STATUS = "kubectl rollout status statefulset/stet";
 
 export function chartOf({ folder }: Build): string {
   return quote(join(folder, "deploy/kubernetes/stet"));
@@ -92,6 +91,22 @@ export class Installation implements AsyncDisposable {
       const pod = this.pods.get(name);
       return pod.uid !== uid && condition(pod) && pod;
     });
+  }
+
+  /** Resolves with the first match in the log of the pod that now has this name. */
+  untilLogged(name: string, pattern: RegExp): Promise<string> {
+    return until(`${name} logs ${pattern}`, () => {
+      const { uid } = this.pods.get(name);
+      const lines = this.pods.logged.flatMap(({ pod, line }) => (pod.uid === uid ? line : []));
+      return pattern.exec(lines.join("\n"))?.[0] ?? false;
+    });
+  }
+
+  /** Starts an upgrade, and waits until the first pod that it replaces has failed twice. */
+  async breakLastPod(chartAndValues: string): Promise<void> {
+    const last = this.pods.get("stet-2");
+    await shell(`helm upgrade stet ${chartAndValues} --reuse-values`);
+    await this.untilReplaced(last, ({ restarts }) => restarts >= 2);
   }
 
   /** Resolves with whether the disruption budget has admitted the eviction. */

@@ -34,7 +34,7 @@ Options:
   --build DIR|REV    take image, chart and guide from another checkout or a revision
   --from REV         the revision that "upgrade" starts with (default: ${LAST_RELEASE})
   --same-image       use the checkout's last image, as after a change of the chart alone
-  --megabytes N      the data of each node in "hosts" (default: 96)
+  --megabytes N      the data of each node in "hosts" (default: 48)
   --copy-seconds N   a thin link makes a copy of that data take this long (default: 60)
   --help             print this text
 
@@ -47,7 +47,7 @@ function readOptions() {
     build: { type: "string", default: ROOT },
     from: { type: "string", default: LAST_RELEASE },
     "same-image": { type: "boolean", default: false },
-    megabytes: { type: "string", default: "96" },
+    megabytes: { type: "string", default: "48" },
     "copy-seconds": { type: "string", default: "60" },
   });
   const chosen = values.only.split(",").map((name) => oneOf("--only", name, SCENARIO_NAMES));

@@ -7,30 +7,23 @@ import { quote, shell, writeConfig } from "./shell.ts";
 
 const CTR = "ctr --namespace k8s.io images";
 export const SANDBOX_IMAGE = "localhost/sandbox:1";
-export const WORKER_IMAGE = "localhost/worker:1";
+/** The guide's Deployment names this image. */
+const WORKER_IMAGE = "orders:v42";
 export const PREVIOUS_TAG = "previous";
 /** The program of the image `stet` with this tag fails at once. */
 export const BROKEN_TAG = "broken";
 
 const ENTRY_POINTS = {
   [SANDBOX_IMAGE]: ["sleep", "1000d"],
-  [WORKER_IMAGE]: ["node", "/app/worker.mjs"],
+  [WORKER_IMAGE]: ["node", "src/app.ts"],
   [`stet:${BROKEN_TAG}`]: ["sh", "-c", "exit 1"],
 };
-
-export function stetImage(tag: string): string {
-  return `docker.io/library/stet:${tag}`;
-}
-
-export async function tagImage(image: string, name: string): Promise<void> {
-  await shell(`${CTR} tag --force ${image} ${name}`);
-}
 
 export async function importImages({ build, previous }: Plan): Promise<void> {
   // Until the next release, both images have the same version.
   if (previous !== undefined) {
     await shell(`${CTR} import ${quote(previous.archive)}`);
-    await tagImage(stetImage(previous.version), stetImage(PREVIOUS_TAG));
+    await shell(`${CTR} tag docker.io/library/stet:{${previous.version},${PREVIOUS_TAG}}`);
   }
   await shell(`${CTR} import ${quote(build.archive)}`);
   await deriveImages(build.archive);
@@ -38,6 +31,7 @@ export async function importImages({ build, previous }: Plan): Promise<void> {
 
 /** The other images are Stet's, with one more layer and another entry point. */
 async function deriveImages(archive: string): Promise<void> {
+  writeConfig(`${WORKER_FOLDER}/src/app.ts`, 'await import("/app/worker.mjs");\nexport {};\n');
   await shell(`mkdir /run/images
     tar -xf ${quote(archive)} -C /run/images blobs manifest.json
     tar -cf /run/images/app.tar --mode a+rX ${WORKER_FOLDER}`);
@@ -46,7 +40,8 @@ async function deriveImages(archive: string): Promise<void> {
   const base = JSON.parse(`${read(Config)}`);
   base.rootfs.diff_ids.push(`sha256:${hash("sha256", read("app.tar"))}`);
   const manifest = Object.entries(ENTRY_POINTS).map(([name, Entrypoint], index) => {
-    const config = { User: base.config.User, Env: base.config.Env, Entrypoint };
+    const { User, Env } = base.config;
+    const config = { User, Env, Entrypoint, WorkingDir: `/${WORKER_FOLDER}` };
     writeConfig(`/run/images/${index}.json`, { ...base, config });
     return { Config: `${index}.json`, RepoTags: [name], Layers: [...Layers, "app.tar"] };
   });

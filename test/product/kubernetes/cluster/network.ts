@@ -32,3 +32,13 @@ export async function widenLink(address: string): Promise<void> {
   const [{ dev }] = JSON.parse(await shell(`ip -json route get ${address}`));
   await shell(`tc qdisc delete dev ${dev} root`);
 }
+
+/** Drops all packets from and to a pod, until the returned function is called. */
+export async function cutOff(address: string): Promise<() => Promise<unknown>> {
+  const rules = `table ip cut {
+    chain sent { type filter hook prerouting priority 0; ip saddr ${address} drop; }
+    chain received { type filter hook postrouting priority 0; ip daddr ${address} drop; }
+  }\n`;
+  await shell(`nft --file ${writeConfig("cut.nft", rules)}`);
+  return () => shell("nft delete table ip cut");
+}

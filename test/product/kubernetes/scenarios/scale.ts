@@ -56,11 +56,7 @@ async function assertOneCluster(site: Installation): Promise<void> {
 
 /** Runs the commands that a waiting pod logs. */
 async function followAdvice(site: Installation, name: string): Promise<void> {
-  const advice = await until(`${name} says what to do`, () => {
-    const { uid } = site.pods.get(name);
-    const lines = site.pods.logged.flatMap(({ pod, line }) => (pod.uid === uid ? line : []));
-    return /kubectl delete [^`"\\]+/.exec(lines.join("\n"))?.[0] ?? false;
-  });
+  const advice = await site.untilLogged(name, /kubectl delete [^"]+/);
   assert.ok(!site.pods.get(name).isReady, `${name} is ready although it was removed`);
   note(`  ${name} advises: ${advice}`);
   await shell(advice);
