@@ -325,5 +325,5 @@ web-apps: build .build/types test/product/web-apps/run.ts ### the shops in Next.
 
 python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff for all Python, mypy and pytest for library and templates; needs 3.11
 manifests: node_modules/.stet-setup test/product/manifests/run.ts ## Helm, Kubernetes and Compose read what is in deploy/; needs Go
-kubernetes: node_modules/.stet-setup test/product/kubernetes/run.ts ## chart, images and guide on a real Kubernetes and Docker of its own; needs root, micromamba
+kubernetes: node_modules/.stet-setup test/product/kubernetes/run.ts ## chart and images on a Kubernetes and a Docker of its own; needs root
 ui: setup test/product/console/run.ts ## open every page of the console in Chromium, and take screenshots

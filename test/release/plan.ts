@@ -47,6 +47,7 @@ export const LANES: Readonly<Record<string, Lane>> = {
   verify: "alone",
   "production-day": "alone",
   ordinary: "alone",
+  kubernetes: "alone",
 };
 
 /** These targets get variables, or have several rows. The keys are the names of the rows. */

@@ -10,5 +10,3 @@ export const DEBIAN = join(CACHE, "debian");
 export const LOGS = join(CACHE, "logs");
 /** A run writes all else here, and removes it at its end. */
 export const STATE = join(CACHE, "state");
-/** The Dockerfile's image waits here for Docker. */
-export const DOCKERFILE_IMAGE = join(STATE, "dockerfile.tar");

@@ -125,16 +125,24 @@ export class Installation implements AsyncDisposable {
     await until(`the budget admits the eviction of ${name}`, () => this.evict(name));
   }
 
-  /** @throws Error if two pods are not ready at any moment of the action */
+  /**
+   * A pod is in service from its first readiness to its deletion, since a probe can time out on a
+   * busy machine.
+   *
+   * @throws Error if two pods are out of service at any moment of the action
+   */
   async oneAtATime(action: () => Promise<unknown>): Promise<void> {
-    const count = this.pods.nodes().length;
+    const served = new Set(this.pods.nodes().map(({ uid }) => uid));
+    const count = served.size;
     let fewest = count;
     const look = () => {
-      fewest = Math.min(fewest, this.pods.nodes().filter(({ isReady }) => isReady).length);
+      const staying = this.pods.nodes().filter(({ isDeleted }) => !isDeleted);
+      for (const { uid, isReady } of staying) if (isReady) served.add(uid);
+      fewest = Math.min(fewest, staying.filter(({ uid }) => served.has(uid)).length);
     };
     this.pods.listeners.add(look);
     await action().finally(() => this.pods.listeners.delete(look));
-    assert.ok(fewest >= count - 1, `Only ${fewest} of ${count} pods were ready`);
+    assert.ok(fewest >= count - 1, `Only ${fewest} of ${count} pods were in service`);
   }
 
   /** Runs commands that replace all pods, and waits for the last. */

@@ -33,7 +33,7 @@ Options:
   --only A,B         scenarios (default: all)
   --build DIR|REV    take image, chart and guide from another checkout or a revision
   --from REV         the revision that "upgrade" starts with (default: ${LAST_RELEASE})
-  --same-image       use the checkout's last image, as after a change of the chart alone
+  --same-image       use the checkout's last images, as after a change of the chart alone
   --megabytes N      the data of each node in "hosts" (default: 48)
   --copy-seconds N   a thin link makes a copy of that data take this long (default: 60)
   --help             print this text
@@ -67,10 +67,12 @@ async function prepare(options: ReturnType<typeof readOptions>): Promise<Plan> {
   const { scenarios, folder, commit, previousCommit, megabytes, copySeconds } = options;
   await fetchPrograms();
   const build = commit === undefined ? describeBuild(folder) : await buildCommit(commit);
-  const hasImage = commit !== undefined || (options.isSameImage && existsSync(build.archive));
-  if (!hasImage && scenarios.some((name) => name !== "compose")) await makeImage(folder);
+  const mayReuse = commit !== undefined || options.isSameImage;
+  const lacks = (archive: string) => !(mayReuse && existsSync(archive));
+  if (scenarios.some((name) => name !== "compose") && lacks(build.archive))
+    await makeImage(build.folder);
   const previous = previousCommit === undefined ? undefined : await buildCommit(previousCommit);
-  if (scenarios.includes("compose")) await buildDockerfile(build.folder);
+  if (scenarios.includes("compose") && lacks(build.dockerfileArchive)) await buildDockerfile(build);
   return { scenarios, build, previous, megabytes, copySeconds };
 }
 

@@ -10,6 +10,7 @@ export interface Pod {
   readonly uid: string;
   readonly address: string;
   readonly isRunning: boolean;
+  readonly isDeleted: boolean;
   /** A pod that is being deleted does not count as ready. */
   readonly isReady: boolean;
   readonly restarts: number;
@@ -76,6 +77,7 @@ export class Pods {
       uid: metadata.uid,
       address: status.podIP ?? "",
       isRunning: state?.running !== undefined,
+      isDeleted: metadata.deletionTimestamp !== undefined,
       isReady: ready?.status === "True" && metadata.deletionTimestamp === undefined,
       restarts: restartCount,
       startSeconds: (Date.parse(ready?.lastTransitionTime ?? "") - startedMs) / 1_000,

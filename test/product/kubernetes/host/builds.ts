@@ -5,20 +5,22 @@ import process from "node:process";
 import { ROOT } from "../../../../deploy/packages/places.ts";
 import { runCommand } from "../../../../deploy/packages/run-command.ts";
 import { print } from "../../../faults/command.ts";
-import { CACHE, DOCKERFILE_IMAGE, STATE } from "../folders.ts";
+import { CACHE, STATE } from "../folders.ts";
 import { makeOnce } from "./cache.ts";
 import { runContained } from "./contained.ts";
 
-/** A checkout with its image. */
+/** A checkout with the archives of its images. */
 export interface Build {
   readonly folder: string;
   readonly version: string;
   readonly archive: string;
+  readonly dockerfileArchive: string;
 }
 
 export function describeBuild(folder: string): Build {
   const { version } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-  return { folder, version, archive: join(folder, `.build/packages/stet-${version}-image.tar`) };
+  const archive = join(folder, `.build/packages/stet-${version}-image.tar`);
+  return { folder, version, archive, dockerfileArchive: join(folder, ".build/dockerfile.tar") };
 }
 
 export async function makeImage(folder: string): Promise<void> {
@@ -40,7 +42,7 @@ export async function buildCommit(commit: string): Promise<Build> {
 }
 
 /** Builds the Dockerfile on stand-ins for its two bases, so that it needs no image registry. */
-export async function buildDockerfile(checkout: string): Promise<void> {
+export async function buildDockerfile({ folder, dockerfileArchive }: Build): Promise<void> {
   print("Building the Dockerfile");
   const debian = join(CACHE, "bookworm");
   const bootstrap = ["debootstrap", "--variant=minbase", "bookworm", debian];
@@ -50,6 +52,6 @@ export async function buildDockerfile(checkout: string): Promise<void> {
   cpSync(join(dirname(npm), ".."), join(work, "node/lib/npm"), { recursive: true });
   cpSync(process.execPath, join(work, "node/bin/node"));
   const script = join(import.meta.dirname, "dockerfile.sh");
-  await runContained("dockerfile", ["bash", script, checkout, debian, work, DOCKERFILE_IMAGE]);
+  await runContained("dockerfile", ["bash", script, folder, debian, work, dockerfileArchive]);
   rmSync(work, { recursive: true });
 }

@@ -25,4 +25,6 @@ buildah commit --rm "$base" docker.io/library/node:24-bookworm-slim
 cd "$checkout"
 buildah build --isolation chroot --pull-never --format docker --build-arg REVISION=dockerfile \
   --ignorefile deploy/docker/Dockerfile.dockerignore --file deploy/docker/Dockerfile --tag stet .
-buildah push stet "docker-archive:$archive:stet:latest"
+buildah push stet "docker-archive:$work/image.tar:stet:latest"
+mkdir -p "$(dirname "$archive")"
+mv "$work/image.tar" "$archive"

@@ -5,7 +5,7 @@ import { Ledger } from "../calls/ledger.ts";
 import { untilReplicated } from "../calls/status.ts";
 import { CONTAINERD_SOCKET } from "../cluster/kubernetes.ts";
 import { note, quote, shell, startDaemon, writeConfig } from "../cluster/shell.ts";
-import { DOCKERFILE_IMAGE, LOGS } from "../folders.ts";
+import { LOGS } from "../folders.ts";
 import type { Plan } from "../plan.ts";
 import { until } from "../until.ts";
 
@@ -18,7 +18,7 @@ export async function compose({ build }: Plan): Promise<void> {
   note("starting Docker");
   startDaemon(["dockerd"], { containerd: CONTAINERD_SOCKET, "storage-driver": "overlay2" });
   await until("Docker answers", () => shell("docker version"));
-  await shell(`docker load --input ${quote(DOCKERFILE_IMAGE)}`);
+  await shell(`docker load --input ${quote(build.dockerfileArchive)}`);
   const file = quote(join(build.folder, "deploy/compose/compose.yaml"));
   const command = `docker-compose --file ${file} --file ${await limitOpenFiles()}`;
   const run = (words: string) => shell(`${command} ${words}`);
