@@ -237,6 +237,24 @@ describe.each(["own", "node"] as const)("%s server", (kind) => {
     await closed;
   });
 
+  test("close gives no extra time to a streamed response that never ends", async () => {
+    const { ingress, session } = await start(kind);
+    const stream = session.request({
+      ":method": "POST",
+      ":path": "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
+      "content-type": "application/grpc",
+    });
+    // This asks for the list of services, and leaves the stream open for more requests.
+    stream.on("error", () => {}).write(Buffer.from([0, 0, 0, 0, 2, 0x3a, 0]));
+    await once(stream, "data");
+    expect(ingress.ingress.held()["requests"]).toBe(1);
+    let waits = 0;
+
+    await ingress.ingress.close(0, async () => void waits++);
+
+    expect(waits).toBe(0);
+  });
+
   test("the preface may arrive byte by byte, and what only begins like it is HTTP/1", async () => {
     const { ingress } = await start(kind);
     const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

@@ -298,6 +298,15 @@ describe("a greeting", () => {
     sharesStream: true,
   };
 
+  test("carries sightings as the contract says", () => {
+    const sightings = [{ host: "node-2", address: "10.0.0.2" }];
+
+    const encoded = encodeHello({ ...hello, sightings });
+
+    expect(decodeHello(encoded)).toEqual({ ...hello, sightings });
+    expect(typeOf("Hello").decodeDelimited(encoded).toJSON()).toMatchObject({ sightings });
+  });
+
   test("is read as it was written, as the contract says", () => {
     const encoded = encodeHello(hello);
 

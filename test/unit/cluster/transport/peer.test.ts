@@ -97,6 +97,20 @@ async function connected(greetingMs = 0) {
 }
 
 describe("a dial", () => {
+  test.each([
+    [2, 1_000],
+    [1, 4_000],
+  ])("starts over only for a restarted peer: generation %i gets %i ms", async (generation, ms) => {
+    const { world, peer } = create(60_000);
+    peer.start();
+    await world.runFor(9_000);
+
+    peer.update({ address: ADDRESS, generation });
+    await world.runFor(1_000);
+
+    expect(peer.status().dialError).toContain(`within ${ms} ms`);
+  });
+
   test("names the step that it has missed, until a longer attempt succeeds", async () => {
     const { world, peer, connect } = create(1_500);
     peer.start();
