@@ -1,6 +1,6 @@
 // Method: whole nodes under virtual time, asked as a load balancer asks them.
 import { describe, expect, test } from "vitest";
-import { AccountCluster } from "./nodes/account-cluster.ts";
+import { AccountCluster, codesOf } from "./nodes/account-cluster.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 
@@ -149,6 +149,7 @@ describe("an empty node that takes over a name", () => {
       replace(trial.servers.slice(at, at + threads));
       for (let i = 0; (await trial.statusOf(probed, READY)) !== 200; i++) {
         expect(i).toBeLessThan(3_000);
+        expect(trial.servers.flatMap(codesOf)).not.toContain("PARTITION_WITHOUT_LEADER");
         await trial.world.runFor(20);
       }
       expect(countLiveVoters(trial).map((count) => count >= 3)).toEqual(Array(7).fill(true));

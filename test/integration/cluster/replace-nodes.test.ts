@@ -94,5 +94,7 @@ test("nothing is lost if each node loses its disk as soon as the last one is rea
 
   await expect.poll(() => addToAll("after"), POLL).toEqual(KEYS.map(() => "2"));
   const lines = cluster.nodes.flatMap(({ process }) => process.log.split("\n"));
-  expect(lines.filter((line) => /"level":"error"/i.test(line))).toEqual([]);
+  // A condition becomes an error by its age, so processes that stand still can cause one.
+  const errors = lines.filter((line) => line.includes('"ERROR"') && !line.includes('"condition"'));
+  expect(errors).toEqual([]);
 }, 400_000);
