@@ -15,7 +15,7 @@ import type { RaftMetrics } from "./multiraft/raft-metrics.ts";
 import type { ReplicaLimits } from "./multiraft/replica-host.ts";
 import type { ReplicaStatus } from "./multiraft/replica-status.ts";
 import type { StateMachine } from "./multiraft/state-machine.ts";
-import type { MissingVotes } from "./node/missing-votes.ts";
+import type { MissingVotes } from "./placement/missing-votes.ts";
 import type { ReplicaReport } from "./placement/node-report.ts";
 import type { Replication } from "./placement/replication.ts";
 

@@ -41,7 +41,6 @@ export type {
   SnapshotSource,
   StateMachine,
 } from "./multiraft/state-machine.ts";
-export type { MissingVotes } from "./node/missing-votes.ts";
 export { deferToNextLoopTurn, systemClock, systemRandom } from "./node/runtime.ts";
 export { startCluster } from "./node/start-cluster.ts";
 export type {
@@ -60,6 +59,7 @@ export type {
 } from "./operators/replies.ts";
 export { type PartitionDescriptor, PartitionTable } from "./partitioning/index.ts";
 export { requestNodeReports } from "./placement/controller.ts";
+export type { MissingVotes } from "./placement/missing-votes.ts";
 export type {
   MemberReport,
   NodeReport,

@@ -34,6 +34,11 @@ import { enableNewestFormat, isOnlyNode } from "../operators/format-upgrade.ts";
 import { OperatorServices } from "../operators/operator-services.ts";
 import { RECOVER_ALONE_SERVICE, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
 import {
+  CaughtUpReplicas,
+  findMissingVotes,
+  type MissingVotes,
+} from "../placement/missing-votes.ts";
+import {
   NODE_REPORT_SERVICE,
   type NodeReport,
   type ReplicaReport,
@@ -43,7 +48,6 @@ import { findGroupPeerNodes } from "./close-nodes.ts";
 import { targetMembershipOf } from "./group-targets.ts";
 import { readLastRecords } from "./last-records.ts";
 import { LeadershipHandover } from "./leadership-handover.ts";
-import { CaughtUpReplicas, findMissingVotes, type MissingVotes } from "./missing-votes.ts";
 import { monitorNode } from "./monitor-node.ts";
 import { type NodeBaseResources, NodeComponents } from "./node-machinery.ts";
 import { buildReplicaReports, encodeNodeReport, handleLeaderTransfer } from "./node-services.ts";

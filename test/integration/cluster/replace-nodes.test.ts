@@ -12,15 +12,15 @@ const KEYS = Array.from({ length: 48 }, (_, at) => `k${at}`);
 const JSON_TYPE = { "content-type": "application/json" };
 const sleepers = new Set<string>();
 const handlers = {
-  async add(ctx: restate.ObjectContext) {
-    const count = ((await ctx.get<number>("count")) ?? 0) + 1;
-    ctx.set("count", count);
+  async add(context: restate.ObjectContext) {
+    const count = ((await context.get<number>("count")) ?? 0) + 1;
+    context.set("count", count);
     return count;
   },
   /** It outlasts the 6 s that a stop gives to any request, and runs no step. */
-  async nap(ctx: restate.ObjectContext) {
-    sleepers.add(ctx.key);
-    await ctx.sleep(10_000);
+  async nap(context: restate.ObjectContext) {
+    sleepers.add(context.key);
+    await context.sleep(10_000);
     return "awake";
   },
 };

@@ -1,7 +1,7 @@
 // Method: node 3 of three, with one partition. Each replica has the id of its node.
 import { expect, test } from "vitest";
 import { newNodeRecord } from "../../../../cluster/membership/register-node.ts";
-import { findMissingVotes } from "../../../../cluster/node/missing-votes.ts";
+import { findMissingVotes } from "../../../../cluster/placement/missing-votes.ts";
 import { stub } from "../../stub.ts";
 
 const ROLES = ["worker", "log-server"];

@@ -4,9 +4,9 @@ import { mayHoldReplicas, type NodeRecord } from "../membership/nodes-document.t
 import { isLoneVoter } from "../multiraft/lone-member.ts";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
-import { METADATA_PARTITION } from "../placement/node-report.ts";
-import { allReplicas, type PlacementTable } from "../placement/placement-table.ts";
-import { voterCountFor } from "../placement/replication.ts";
+import { METADATA_PARTITION } from "./node-report.ts";
+import { allReplicas, type PlacementTable } from "./placement-table.ts";
+import { voterCountFor } from "./replication.ts";
 
 export interface MissingVotes {
   /** The partitions that wait for this node. The metadata is `METADATA_PARTITION`. */
