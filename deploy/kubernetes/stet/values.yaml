@@ -170,6 +170,7 @@ startupProbe:
     path: /health
     port: node
   periodSeconds: 1
+  timeoutSeconds: 10
   failureThreshold: 86400
 # Ready once the node has caught up after its start, and while it reaches a majority. With the
 # header, the path answers as /restate/ready does; images before 0.6.0 lack that, and ignore the
@@ -182,7 +183,7 @@ readinessProbe:
       - name: stet-probe
         value: ready
   periodSeconds: 2
-  timeoutSeconds: 5
+  timeoutSeconds: 10
   failureThreshold: 2
 # None by default: a node that hangs has lost its leaderships a second later, and one whose disk is
 # full answers /health with 503, which no restart cures.
