@@ -1,6 +1,5 @@
 import type { Build } from "./host/builds.ts";
 
-/** Scenarios run in this order. Docker changes the packet filter, so `compose` is the last. */
 export const SUMMARIES = {
   hosts: "each pod loses its volume as soon as the disruption budget allows",
   scale: "the default chart grows to 3 and 5 pods, shrinks to 3, and grows again",

@@ -53,7 +53,10 @@ function readOptions() {
   const chosen = values.only.split(",").map((name) => oneOf("--only", name, SCENARIO_NAMES));
   const folder = resolve(values.build);
   return {
-    scenarios: SCENARIO_NAMES.filter((name) => chosen.includes(name)),
+    // Docker changes the packet filter, so it comes last.
+    scenarios: [...new Set(chosen)].sort(
+      (a, b) => Number(a === "compose") - Number(b === "compose"),
+    ),
     folder,
     commit: existsSync(join(folder, "Makefile")) ? undefined : findCommit(values.build),
     previousCommit: chosen.includes("upgrade") ? findCommit(values.from) : undefined,

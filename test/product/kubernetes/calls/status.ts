@@ -12,7 +12,10 @@ export function readStatus(admin: Port): Promise<ClusterView> {
 export function countVotes({ nodes, partitions }: ClusterView, name: string): number {
   const node = nodes.findLast(({ nodeName }) => nodeName === name);
   return partitions.filter(({ members }) =>
-    members.some(({ nodeId, replicaId, voters, isRestoring }) => nodeId === node?.nodeId && voters?.includes(replicaId) && !isRestoring),
+    members.some(
+      ({ nodeId, replicaId, voters, isRestoring }) =>
+        nodeId === node?.nodeId && voters?.includes(replicaId) && !isRestoring,
+    ),
   ).length;
 }
 
@@ -25,7 +28,10 @@ export async function untilReplicated(admin: Port, nodeCount: number): Promise<v
     const sum = votes.reduce((total, count) => total + count, 0);
     assert.ok(votes.length === nodeCount && !votes.includes(0), `they have ${votes}`);
     assert.equal(sum, 3 * status.partitions.length, `they have ${votes}`);
-    assert.ok(status.partitions.every(({ leaving }) => leaving.length === 0), "replicas move");
+    assert.ok(
+      status.partitions.every(({ leaving }) => leaving.length === 0),
+      "replicas move",
+    );
     assert.deepEqual(status.outages, []);
   });
 }

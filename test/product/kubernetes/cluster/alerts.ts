@@ -38,7 +38,9 @@ export class Alerts implements Disposable {
   }
 
   async assertNoneFired(): Promise<void> {
-    const fired = await query('count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))');
+    const fired = await query(
+      'count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[2h]))',
+    );
     const names = fired.map(({ metric }) => metric.alertname);
     note(`alerts that fired: ${names.join(", ") || "none"}`);
     const others = names.filter((name) => !ABOUT_THE_MACHINE.test(name));

@@ -1,6 +1,13 @@
 /** Gives the cluster cgroups below those of the caller, whose limits therefore still hold. */
 import { hash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { CACHE } from "../folders.ts";
 import { until } from "../until.ts";

@@ -38,7 +38,9 @@ export async function compose({ build }: Plan): Promise<void> {
       await shell("docker volume rm stet_stet-1");
       await up();
     });
-    await ledger.during("docker compose down, and up", () => run("down").then(up), { mayFail: true });
+    await ledger.during("docker compose down, and up", () => run("down").then(up), {
+      mayFail: true,
+    });
   } finally {
     await run(`logs >${quote(join(LOGS, "compose.log"))}`);
   }
@@ -48,5 +50,7 @@ export async function compose({ build }: Plan): Promise<void> {
 async function limitOpenFiles(): Promise<string> {
   const nofile = Number(await shell("ulimit -Hn"));
   const node = nofile < OPEN_FILES ? { ulimits: { nofile } } : {};
-  return writeConfig("limits.json", { services: { "stet-1": node, "stet-2": node, "stet-3": node } });
+  return writeConfig("limits.json", {
+    services: { "stet-1": node, "stet-2": node, "stet-3": node },
+  });
 }

@@ -62,7 +62,9 @@ export async function guide({ build }: Plan): Promise<void> {
   await ledger.during("a rollout of the worker", () =>
     withLongCalls(ledger.ingress, STEP_SECONDS, () => rollWorker(site)),
   );
-  await ledger.during("turning on backups", () => site.oneAtATime(() => reader.run("backup create")));
+  await ledger.during("turning on backups", () =>
+    site.oneAtATime(() => reader.run("backup create")),
+  );
   await turnOnAlerts(site, reader);
   await operate(site, reader, ledger);
   await sleep(ARCHIVED_MS);

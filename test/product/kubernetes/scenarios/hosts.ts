@@ -18,7 +18,8 @@ export async function hosts({ build, megabytes, copySeconds }: Plan): Promise<vo
   limitNewPods(Math.ceil((megabytes * 8e6) / copySeconds));
   try {
     await ledger.during("replacing all three hosts", async () => {
-      for (const index of [0, 1, 2]) await replace(site, `stet-${index}`, `stet-${(index + 1) % 3}`);
+      for (const index of [0, 1, 2])
+        await replace(site, `stet-${index}`, `stet-${(index + 1) % 3}`);
     });
   } finally {
     limitNewPods(undefined);

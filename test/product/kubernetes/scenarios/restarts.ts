@@ -20,7 +20,9 @@ export async function restarts({ build }: Plan): Promise<void> {
     const { startSeconds } = await site.untilReplaced(old);
     note(`  stet-1 is ready ${startSeconds} s after its start`);
   });
-  await ledger.during("rolling restart", () => site.roll("kubectl rollout restart statefulset/stet"));
+  await ledger.during("rolling restart", () =>
+    site.roll("kubectl rollout restart statefulset/stet"),
+  );
   const seconds = site.pods.nodes().map(({ startSeconds }) => startSeconds);
   note(`  the pods are ready ${seconds.join(", ")} s after their starts`);
   await alerts.untilScraped(3);

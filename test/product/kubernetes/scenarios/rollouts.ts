@@ -21,7 +21,9 @@ export async function rollouts({ build }: Plan): Promise<void> {
     await shell("kubectl delete pod stet-0");
     await site.untilReplaced(first);
   };
-  await ledger.during("another pod restarts, with its old setting", restartFirst, { mayFail: true });
+  await ledger.during("another pod restarts, with its old setting", restartFirst, {
+    mayFail: true,
+  });
   await ledger.during("helm rollback", async () => {
     await shell("helm rollback stet --wait");
     await site.untilWhole(3);
