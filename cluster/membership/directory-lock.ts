@@ -1,13 +1,6 @@
-import {
-  closeSync,
-  linkSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  unlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { accessSync, constants, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 
 import { operatingSystem } from "#async/operating-system";
 import { ClusterError } from "#base/cluster-error";
@@ -27,87 +20,53 @@ interface Holder {
   readonly boot: string;
 }
 
-const LOCK_NAME = ".lock";
-const ATTEMPTS_MAX = 5;
+/** This file names the holder. Releases before 0.7.0 have no other lock. */
+const HOLDER_NAME = ".lock";
+/** The kernel locks this empty file, which also holds between containers. */
+const KERNEL_LOCK_NAME = ".kernel-lock";
+const SQLITE_BUSY = 5;
 
 /**
- * Locks a data directory, taking over the lock of a dead process.
+ * Locks a data directory until the lock is released, or the process ends.
  * @throws ClusterError `DATA_DIRECTORY_LOCKED` if a live process holds the lock
  */
 export function lockDirectory(directory: string): DirectoryLock {
-  const path = join(directory, LOCK_NAME);
+  const path = join(directory, HOLDER_NAME);
+  const holder = parseHolder(readText(path));
+  if (holder !== undefined && isAlive(holder)) throw locked(directory, holder.pid);
+  const held = lockFile(join(directory, KERNEL_LOCK_NAME));
+  if (held === undefined) throw locked(directory, undefined);
+  const release = () => {
+    if (!held.isOpen) return;
+    rmSync(path, { force: true });
+    held.close();
+  };
   const startedAt = operatingSystem.startOf(process.pid) ?? "";
   const own: Holder = { pid: process.pid, startedAt, boot: operatingSystem.bootId() };
-  const text = JSON.stringify(own);
-  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    if (tryCreateLock(path, text)) return { release: () => releaseLock(path, text) };
-    const found = readText(path);
-    if (found === undefined) continue;
-    const holder = parseHolder(found);
-    if (holder !== undefined && isAlive(holder)) throw locked(directory, holder.pid);
-    removeStale(path, found);
-  }
-  throw locked(directory, undefined);
-}
-
-/**
- * Atomically creates the lock file with its complete contents. Returns false if it already exists.
- */
-function tryCreateLock(path: string, text: string): boolean {
-  const draft = `${path}.${process.pid}`;
-  writeFileSync(draft, text, { mode: 0o600 });
   try {
-    linkSync(draft, path);
-    return true;
+    rmSync(path, { force: true });
+    writeFileSync(path, JSON.stringify(own), { mode: 0o600 });
   } catch (error) {
-    if (isCode(error, "EEXIST")) return false;
-    if (!isCode(error, "EPERM") && !isCode(error, "ENOTSUP")) throw error;
-    return createExclusively(path, text);
-  } finally {
-    unlinkSync(draft);
-  }
-}
-
-/** Creates the lock file on file systems without hard links. */
-function createExclusively(path: string, text: string): boolean {
-  try {
-    const descriptor = openSync(path, "wx", 0o600);
-    writeFileSync(descriptor, text);
-    closeSync(descriptor);
-    return true;
-  } catch (error) {
-    if (isCode(error, "EEXIST")) return false;
+    held.close();
     throw error;
   }
+  return { release };
 }
 
-/**
- * Removes a stale lock, but never a fresh one: another process may be taking over the lock
- * concurrently.
- */
-function removeStale(path: string, staleText: string): void {
-  const aside = `${path}.stale.${process.pid}`;
+/** Node reaches `fcntl` locks only through SQLite. Returns `undefined` if the file is locked. */
+function lockFile(path: string): DatabaseSync | undefined {
+  // A process loses its lock when it closes any descriptor of the file, so this rarely opens one.
+  if (statSync(path, { throwIfNoEntry: false })?.size !== 0) writeFileSync(path, "");
+  accessSync(path, constants.W_OK);
+  const file = new DatabaseSync(path);
   try {
-    renameSync(path, aside);
+    file.exec("PRAGMA journal_mode = MEMORY; BEGIN EXCLUSIVE");
+    return file;
   } catch (error) {
-    if (isCode(error, "ENOENT")) return;
+    file.close();
+    if ((error as { readonly errcode?: number }).errcode === SQLITE_BUSY) return undefined;
     throw error;
   }
-  const moved = readText(aside);
-  if (moved !== undefined && moved !== staleText) {
-    // Another process replaced the stale lock first, and this process has moved that new lock. Put
-    // it back.
-    try {
-      linkSync(aside, path);
-    } catch {
-      // The lock cannot be put back, because a third process has created another one meanwhile.
-    }
-  }
-  unlinkSync(aside);
-}
-
-function releaseLock(path: string, text: string): void {
-  if (readText(path) === text) unlinkSync(path);
 }
 
 function isAlive(holder: Holder): boolean {
@@ -115,7 +74,7 @@ function isAlive(holder: Holder): boolean {
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
-    if (isCode(error, "ESRCH")) return false;
+    if ((error as NodeJS.ErrnoException).code === "ESRCH") return false;
   }
   // Compare start times to detect a reused process id. If either time is unknown, assume that the
   // lock's holder is alive.
@@ -133,24 +92,21 @@ function parseHolder(text: string): Holder | undefined {
   }
 }
 
-function readText(path: string): string | undefined {
+function readText(path: string): string {
   try {
     return readFileSync(path, "utf8");
   } catch {
-    return undefined;
+    return "";
   }
 }
 
 function locked(directory: string, pid: number | undefined): ClusterError {
-  const holder = pid === undefined ? "another process" : `process ${pid}`;
+  const holder =
+    pid === undefined ? "another process, maybe in another container" : `process ${pid}`;
   return new ClusterError(
     "DATA_DIRECTORY_LOCKED",
     `The data directory "${directory}" is in use by ${holder}. Stop that process first, or give ` +
       "this node a directory of its own, with node-name or base-dir",
     { details: { directory, pid } },
   );
-}
-
-function isCode(error: unknown, code: string): boolean {
-  return error instanceof Error && (error as NodeJS.ErrnoException).code === code;
 }

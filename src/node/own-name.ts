@@ -39,8 +39,8 @@ export function findOwnName(baseFolder: string, hostName: string): string {
 }
 
 /**
- * Refuses data whose node still answers on its socket. The directory's lock names a process id,
- * which means nothing in another container. Without a socket, the store's lock refuses later.
+ * Refuses data whose node still answers on its socket, before this process uses its certificate.
+ * Without a socket, the directory's lock refuses later.
  */
 export async function refuseRunningOwner(node: StetConfiguration["node"]): Promise<void> {
   const socket = connect(join(node.baseFolder, node.folderName, PORTS.node.socketName));

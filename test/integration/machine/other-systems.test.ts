@@ -90,10 +90,12 @@ test("as on macOS, a lock counts while its process lives, and not for a later on
   const outcomes = runAsOnMac(`
     import { writeFileSync } from "node:fs";
     import { lockDirectory } from "${ROOT}/cluster/membership/directory-lock.ts";
+    let held;
     const lock = (startedAt) => {
+      if (startedAt !== undefined) held.release();
       const holder = JSON.stringify({ pid: process.ppid, startedAt, boot: "" });
       if (startedAt !== undefined) writeFileSync(".lock", holder);
-      try { return lockDirectory(".") && "taken"; } catch (error) { return error.code; }
+      try { return (held = lockDirectory(".")) && "taken"; } catch (error) { return error.code; }
     };
     console.log(JSON.stringify([lock(), lock(), lock("Mon Jan 1 00:00:00 2001"), lock("")]));`);
 

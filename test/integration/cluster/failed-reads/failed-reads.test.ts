@@ -3,7 +3,14 @@
 import { execFileSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -11,7 +18,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createEndpointHandler, type ObjectContext, object } from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { runBuilt } from "#fixtures/run-built";
 import { failReads } from "../../../faults/failover/harm.ts";
@@ -98,6 +105,17 @@ function startNode(name: string, ports: readonly number[], seeds: readonly strin
   });
 }
 
+async function expectSecondRefused({ name, dataFolder }: NodeProcess): Promise<void> {
+  // In another container, the process that this file names seems to be gone.
+  rmSync(join(dataFolder, ".lock"));
+  const marker = () => readFileSync(join(dataFolder, ".cluster-marker"), "utf8");
+  const before = marker();
+  const second = await startNode(name, await findFreePorts(3), []);
+  onTestFinished(() => second.end("SIGKILL").then(() => undefined));
+  await second.whenSaid("in use by another process");
+  expect(marker()).toBe(before);
+}
+
 beforeAll(async () => {
   const source = join(import.meta.dirname, "../../../faults/production-day/faulty.c");
   if (IS_LINUX) execFileSync("cc", ["-shared", "-fPIC", "-o", library, source, "-ldl"]);
@@ -156,6 +174,7 @@ test("a cold start without a table file keeps the store until a peer is back", a
   await victim.whenSaid("no other node can send");
   expect(storesOf()).toEqual(before);
   expect(await (await fetch(`${victim.node}/health`)).text()).toContain("STORE_DAMAGED");
+  await expectSecondRefused(victim);
   for (const at of [0, 2]) nodeAt(at).spawn();
 
   await untilRepaired("sst: No such file");
@@ -177,15 +196,7 @@ test("a node with a new address repairs a store that does not open, from one see
 });
 
 test("a second process on a directory is refused, even if it misses the lock file", async () => {
-  const { name, dataFolder } = nodeAt(0);
-  const storesOf = () => readdirSync(dataFolder).filter((each) => each.startsWith("db"));
-  const before = storesOf();
-  // In another container, the process that this file names seems to be gone.
-  rmSync(join(dataFolder, ".lock"));
+  await expectSecondRefused(nodeAt(0));
 
-  nodes.push(await startNode(name, await findFreePorts(3), [nodeAt(1).node]));
-
-  await nodeAt(3).whenSaid("in use by another process");
-  expect(storesOf()).toEqual(before);
   await expectAllAnswers(nodeAt(0));
 });
