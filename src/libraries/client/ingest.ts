@@ -16,6 +16,7 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { loadProtobufCodecs } from "#core/messages/message";
 import { encodeRecord, ingestRequestCodec, ingestResponseCodec } from "./ingest-messages.ts";
+import { startStopwatch } from "./stopwatch.ts";
 
 /** A one-way call of a handler: the sender gets no result. */
 export interface IngestRecord {
@@ -122,10 +123,10 @@ interface Sent {
    * this entry then only waits until the earlier records are confirmed.
    */
   message: Buffer | undefined;
-  /** The wall time of its last write to a stream. */
-  writtenAtMs?: number;
-  /** The time of the first write that a node may have accepted without saying so. */
-  doubtedSinceMs?: number | undefined;
+  /** Returns the age of its last write to a stream. */
+  writtenMs?: () => number;
+  /** Returns the age of the first write that a node may have accepted without saying so. */
+  doubtedMs?: (() => number) | undefined;
 }
 
 /** Runs one `ingest`: `read` fills a window of unconfirmed records, while `connect` sends them. */
@@ -302,17 +303,17 @@ class Sender {
     // A stream that a limit ends has named what is durable.
     if (hasConnected && !(error && hasCode(error, LIMIT_EXCEEDED)))
       for (const sent of this.#unconfirmed.slice(0, this.#writtenCount))
-        sent.doubtedSinceMs ??= sent.writtenAtMs;
+        sent.doubtedMs ??= sent.writtenMs;
     client.close();
     return error;
   }
 
   /** Lets the node refuse a record that may have run, and whose retention may have passed. */
   #addRetryAge(metadata: Metadata): void {
-    const doubted = this.#unconfirmed.filter((it) => it.message && it.doubtedSinceMs !== undefined);
-    const sinceMs = doubted[0]?.doubtedSinceMs;
-    if (sinceMs === undefined) return;
-    metadata.set("stet-retry-age", String(Math.max(0, Date.now() - sinceMs)));
+    const doubted = this.#unconfirmed.filter((it) => it.message && it.doubtedMs !== undefined);
+    const ageMs = doubted[0]?.doubtedMs?.();
+    if (ageMs === undefined) return;
+    metadata.set("stet-retry-age", String(ageMs));
     metadata.set("stet-retried-offset", String(doubted.at(-1)?.offset));
   }
 
@@ -320,7 +321,7 @@ class Sender {
     while (this.#writtenCount < Math.min(this.#unconfirmed.length, this.#inFlightMax)) {
       const sent = this.#unconfirmed[this.#writtenCount++];
       if (sent?.message === undefined) continue;
-      sent.writtenAtMs = Date.now();
+      sent.writtenMs = startStopwatch();
       this.#stream?.write(sent.message);
     }
   }

@@ -1,4 +1,5 @@
 import { isConnectError } from "#libraries/client/connect-error";
+import { startStopwatch } from "#libraries/client/stopwatch";
 import { StetError } from "./errors.ts";
 
 const HEADER = "stet-retry-age";
@@ -11,16 +12,12 @@ const UNACCEPTED = [401, 429];
  * that could run the call again, because its retention may have passed.
  */
 export class RetryAge {
-  #wallMs = 0;
-  #steadyMs = 0;
+  #ageMs = startStopwatch();
   #mayBeAccepted = false;
 
   beforeTry(headers: Headers): void {
-    if (this.#mayBeAccepted) {
-      // The wall clock can be set back, and the steady one stands still while a device sleeps.
-      const ageMs = Math.max(Date.now() - this.#wallMs, performance.now() - this.#steadyMs);
-      headers.set(HEADER, String(Math.ceil(ageMs)));
-    } else [this.#wallMs, this.#steadyMs] = [Date.now(), performance.now()];
+    if (this.#mayBeAccepted) headers.set(HEADER, String(this.#ageMs()));
+    else this.#ageMs = startStopwatch();
   }
 
   /** @throws StetError of the kind `unreachable` if Stet cannot tell whether the call has run */

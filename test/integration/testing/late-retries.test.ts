@@ -1,5 +1,6 @@
 // The real client retries against a real node, whose first answer gets lost.
 import { once } from "node:events";
+import { connect as openSession } from "node:http2";
 import { type AddressInfo, createServer, connect as dial } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
@@ -128,3 +129,26 @@ test("ingest sends a record without a retention that has reached no node", async
 
   await eventually(() => expect(countOf("unsent")).toBe(1));
 });
+
+test.each(["stet-retry-age", "stet-retried-offset"])(
+  "an unreadable %s ends a stream",
+  async (name) => {
+    const session = openSession(server.baseUrl());
+    const call = {
+      ":method": "POST",
+      ":path": "/stet.ingress.v1.Ingress/Ingest",
+      "content-type": "application/grpc",
+    };
+    const stream = session.request({ ...call, [name]: "1e3" }).end();
+    const answer: Record<string, string> = {};
+    for (const part of ["response", "trailers"]) stream.on(part, (it) => Object.assign(answer, it));
+
+    await once(stream.resume(), "close");
+    session.close();
+
+    expect([answer["grpc-status"], answer["grpc-message"]]).toEqual([
+      "3",
+      expect.stringContaining(name),
+    ]);
+  },
+);

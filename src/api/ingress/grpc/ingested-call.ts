@@ -8,13 +8,12 @@ import {
   submitCall,
 } from "#runtime/submit/enter-call";
 import { orderKeyOf, type RefusedRecord, refusedRecord } from "#runtime/submit/enter-record";
-import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { RecordGate, withRecordPosition } from "#runtime/submit/record-gate";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { isLateRetry, joinEarlierTry } from "../http/late-retry.ts";
+import { isLateRetry, joinEarlierTry, RETRY_AGE_HEADER, readNumberHeader } from "../late-retry.ts";
 import { CALL_METADATA_NAMES } from "./call-metadata.ts";
 import { buildCallContent, type ResolvedGrpcCall } from "./invoke-handler.ts";
 
@@ -33,12 +32,15 @@ export class IngestedRecordSubmitter {
   readonly #gate: RecordGate;
   /** If the request has no such number, its `stet-retry-age` applies to all records. */
   readonly #retriedOffset: number;
+  readonly #retryAgeMs: number | undefined;
 
+  /** @throws IngressError if the metadata of a retry is unreadable */
   constructor(stream: Pick<RecordStream<unknown>, "add" | "drain">, source: IngestionRequest) {
     this.#stream = stream;
     this.#source = source;
     const { headers } = source.request.exchange;
-    this.#retriedOffset = Number(findHeader(headers, CALL_METADATA_NAMES.retriedOffset));
+    this.#retriedOffset = readNumberHeader(headers, CALL_METADATA_NAMES.retriedOffset) ?? Infinity;
+    this.#retryAgeMs = readNumberHeader(headers, RETRY_AGE_HEADER);
     const { leaders, clock } = source.environment;
     this.#gate = new RecordGate(leaders, clock, { mayReuseOffsets: true });
   }
@@ -76,7 +78,7 @@ export class IngestedRecordSubmitter {
       command.request,
       gate.admit(command.request, producer, offset),
     );
-    const isLate = !(offset > this.#retriedOffset) && isLateRetry(outer.exchange.headers, command);
+    const isLate = offset <= this.#retriedOffset && isLateRetry(this.#retryAgeMs, command);
     const send = () =>
       isLate
         ? joinEarlierTry(command, environment, undefined)

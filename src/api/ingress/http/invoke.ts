@@ -18,10 +18,10 @@ import {
 } from "#runtime/submit/header-fields";
 import { handlerNotFound, methodNotAllowed } from "#runtime/submit/ingress-error";
 import { overloadedError } from "#runtime/submit/routing-failure";
+import { isLateRetry, joinEarlierTry, RETRY_AGE_HEADER, readNumberHeader } from "../late-retry.ts";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
 import { credentialsToRedact, type IngressRequest, readBodyThen } from "./ingress-request.ts";
-import { isLateRetry, joinEarlierTry } from "./late-retry.ts";
 import { LEADERS_HEADER, withLeadersHeader } from "./leaders-header.ts";
 import { findQueryParameter } from "./query-parameters.ts";
 import { ingressErrorResponse, resultResponse, sendAcknowledgementResponse } from "./responses.ts";
@@ -94,7 +94,8 @@ function submit(
     },
     environment,
   );
-  const enter = isLateRetry(headers, command) ? joinEarlierTry : submitCall;
+  const ageMs = readNumberHeader(headers, RETRY_AGE_HEADER);
+  const enter = isLateRetry(ageMs, command) ? joinEarlierTry : submitCall;
   const send = () => enter(command, environment, request.exchange);
   const turn = environment.admission?.enterCall(payload.length);
   const answer = (turn?.then(send) ?? send()).then((reply) => answerOf(reply, admitted.entry));

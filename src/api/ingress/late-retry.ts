@@ -7,21 +7,24 @@ import type { CallCommand, CallContent, CallReply } from "#runtime/submit/enter-
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
-import type { RouteEnvironment } from "./environment.ts";
-import { readInvocationProgress } from "./stage.ts";
+import type { RouteEnvironment } from "./http/environment.ts";
+import { readInvocationProgress } from "./http/stage.ts";
 
 /** The header has the milliseconds since the first try that a node may have accepted. */
-const RETRY_AGE_HEADER = "stet-retry-age";
+export const RETRY_AGE_HEADER = "stet-retry-age";
 /** A request may wait 30 s for a leader, and the retention can pass meanwhile. */
 const ARRIVAL_MS_MAX = 35_000;
 
-/** @throws IngressError if the header is not a number */
-export function isLateRetry(headers: readonly string[], { request }: CallCommand): boolean {
-  const age = findHeader(headers, RETRY_AGE_HEADER);
-  if (age === undefined) return false;
-  if (/^\d+$/.test(age)) return Number(age) + ARRIVAL_MS_MAX > request.retention.completionMs;
-  const text = `${RETRY_AGE_HEADER} must be a whole number of milliseconds`;
-  throw new IngressError("INVALID_ARGUMENT", text);
+/** @throws IngressError if the header is there, and is not a whole number */
+export function readNumberHeader(headers: readonly string[], name: string): number | undefined {
+  const text = findHeader(headers, name);
+  if (text === undefined) return undefined;
+  if (/^\d+$/.test(text)) return Number(text);
+  throw new IngressError("INVALID_ARGUMENT", `${name} must be a whole number`);
+}
+
+export function isLateRetry(ageMs: number | undefined, { request }: CallCommand): boolean {
+  return ageMs !== undefined && ageMs + ARRIVAL_MS_MAX > request.retention.completionMs;
 }
 
 /** @throws IngressError `RETRY_TOO_LATE` if the call is unknown */
