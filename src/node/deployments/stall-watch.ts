@@ -1,14 +1,18 @@
 import type { Clock } from "#base/clock";
 
 /** Ticks come every second. Other nodes elect a new leader after 1.2 s of silence. */
-const GAP_MS = 1_800;
+const GAP_MS = 1_100;
 /** A node has heard of its successors within this time after a stall. */
 const DOUBT_MS = 5_000;
 
-/** Tells the invoker that its process has stood still, so that other nodes may lead by now. */
+/**
+ * Tells the invoker that its process has stood still, so that other nodes may lead by now. Each
+ * question counts as a sign of life, so the late ticks of a busy node raise no doubt.
+ */
 export class StallWatch {
   readonly #clock: Clock;
-  #tickAtMs: number | undefined;
+  /** It is undefined while the node has no peers. */
+  #ranAtMs: number | undefined;
   #doubtsUntilMs = 0;
 
   constructor(clock: Clock) {
@@ -16,15 +20,16 @@ export class StallWatch {
   }
 
   tick(hasPeers: boolean): void {
-    const nowMs = this.#clock.monotonicMs();
-    if (nowMs - (this.#tickAtMs ?? nowMs) > GAP_MS) this.#doubtsUntilMs = nowMs + DOUBT_MS;
-    this.#tickAtMs = hasPeers ? nowMs : undefined;
+    this.hasStalled();
+    this.#ranAtMs = hasPeers ? this.#clock.monotonicMs() : undefined;
   }
 
-  /** Input that has waited during a stall may be handled before the next tick. */
+  /** Input that has waited during a stall may be handled before any timer notices that. */
   hasStalled(): boolean {
-    if (this.#tickAtMs === undefined) return false;
+    if (this.#ranAtMs === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
-    return nowMs < this.#doubtsUntilMs || nowMs - this.#tickAtMs > GAP_MS;
+    if (nowMs - this.#ranAtMs > GAP_MS) this.#doubtsUntilMs = nowMs + DOUBT_MS;
+    this.#ranAtMs = nowMs;
+    return nowMs < this.#doubtsUntilMs;
   }
 }

@@ -99,7 +99,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   limits: InvocationLimits | undefined;
   /**
    * The open stream, if operations on it are being held back in `pendingCalls` until this node has
-   * confirmed that it is still the leader; see `late-grants.ts`.
+   * confirmed that it is still the leader; see `confirm-lead.ts`.
    */
   heldStream: AttemptStream | undefined;
 

@@ -17,6 +17,7 @@ import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { AttemptStreamDependencies } from "./execution/attempt-stream-options.ts";
 import { CallResolver } from "./execution/call-resolver.ts";
 import { CarriedStreams } from "./execution/carried-streams.ts";
+import { holdUntilConfirmed } from "./execution/confirm-lead.ts";
 import { AttemptRequestBuilder } from "./execution/deployment-call.ts";
 import {
   attemptResultOf,
@@ -38,7 +39,6 @@ import type {
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
 import { InvocationLimits } from "./limits/invocation-limits.ts";
-import { holdUntilConfirmed } from "./limits/late-grants.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 import { countWorkByDeployment } from "./queues/deployment-work.ts";

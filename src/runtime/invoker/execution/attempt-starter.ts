@@ -7,7 +7,6 @@ import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import { findUnfinishedSteps, UnfinishedStepSearch } from "../attempt/own-steps.ts";
 import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
-import { confirmLeadIfLate } from "../limits/late-grants.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
 import type { FailedAttempt } from "../retries/examine-failure.ts";
 import type { TransportRequest } from "../transport/transport.ts";
@@ -21,6 +20,7 @@ import {
 } from "./attempt-plan.ts";
 import { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
+import { confirmLeadIfLate } from "./confirm-lead.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { longWithOrderHeader } from "./order-header.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";

@@ -63,6 +63,7 @@ function start() {
     }),
   };
   const heard: string[] = [];
+  const onError = vi.fn(({ code }: TransportError) => heard.push(code));
   const transport = new ResendingTransport(inner);
   const stream = transport.open(
     { method: "POST", path: "/", headers: [] },
@@ -70,7 +71,7 @@ function start() {
       onHead: (status) => heard.push(`${status}`),
       onData: () => heard.push("data"),
       onEnd: () => heard.push("end"),
-      onError: ({ code }) => heard.push(code),
+      onError,
       onDrain: () => heard.push("drain"),
       onLeaving: () => heard.push("leaving"),
     },
@@ -78,7 +79,7 @@ function start() {
   const refuse = (code: TransportErrorCode = "STREAM_REFUSED", retrySafe = true): void => {
     tries.at(-1)?.handlers.onError(new TransportError(code, "refused", { retrySafe }));
   };
-  return { transport, stream, tries, heard, refuse };
+  return { onError, transport, stream, tries, heard, refuse };
 }
 
 const text = (value: string): Uint8Array => Buffer.from(value);
@@ -184,4 +185,17 @@ test("a request that was reset hears nothing of a leaving worker", () => {
   tries[0]?.handlers.onHead(200, new Map());
 
   expect(heard).not.toContain("leaving");
+});
+
+test.each([
+  ["CONNECTION_LOST", false],
+  ["STREAM_REFUSED", true],
+] as const)("after %s, a refused connection proves that nothing ran: %s", (first, retrySafe) => {
+  const { tries, onError } = start();
+
+  tries[0]?.handlers.onError(new TransportError(first, "first", { retrySafe: true }));
+  vi.advanceTimersByTime(1);
+  tries[1]?.handlers.onError(new TransportError("CONNECT_FAILED", "second", { retrySafe: true }));
+
+  expect(onError.mock.calls).toMatchObject([[{ code: "CONNECT_FAILED", retrySafe }]]);
 });
