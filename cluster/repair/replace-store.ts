@@ -211,13 +211,6 @@ export function tryOpenStore({
   return open(enginePath).catch((error: unknown) => void throwIfRefused(error, enginePath));
 }
 
-/** Throws if an unfinished new store may be the work of a process that is still running. */
-export async function requireDraftAbandoned(parts: ReplaceStoreOptions): Promise<void> {
-  const { repair, directory, file } = parts;
-  if (file.record.isSwapping || !repair.hasFolder(draftPathOf(directory))) return;
-  await (await tryOpenStore(parts))?.close().catch(() => undefined);
-}
-
 /** False if not even an empty store opens. The machine is then at fault, and not the files. */
 export async function canOpenEmptyStore(parts: ReplaceStoreOptions): Promise<boolean> {
   const path = draftPathOf(parts.directory);

@@ -26,7 +26,6 @@ import {
   noteSwapBack,
   REPLACEMENTS_PERIOD_MS,
   type ReplaceStoreOptions,
-  requireDraftAbandoned,
   storedReplicasOf,
   writeNewStore,
 } from "./replace-store.ts";
@@ -71,6 +70,8 @@ export class StoreRepair {
   #mayLose: readonly number[] | undefined;
   /** The first error by which the store in use has shown its damage. */
   #damage: string | undefined;
+  /** True once the restart waits only for running steps. */
+  #hasTurn = false;
   #isRestarting = false;
   /** True once this start has begun to replace the store, unless it had to give that up. */
   #hasReplaced = false;
@@ -106,7 +107,6 @@ export class StoreRepair {
     const open = async (path: string) =>
       watchReads(await factory(path, { onDamage, format }), onDamage);
     const parts = { options, repair, directory, file, open };
-    await requireDraftAbandoned(parts);
     finishSwap(parts);
     await noteSwapBack(parts);
     let { damage } = file.record;
@@ -191,7 +191,7 @@ export class StoreRepair {
     const { clock, isStarting } = this.#options;
     this.#turns = new RestartTurns(transport, clock, () => {
       const isBack = this.#file.record.lost.length === 0 && !(this.#hasReplaced && isStarting?.());
-      if (this.#isRestarting || !isBack) return "repairing";
+      if (this.#hasTurn || this.#isRestarting || !isBack) return "repairing";
       return this.#isRestartDue() ? "due" : "idle";
     });
   }
@@ -302,7 +302,8 @@ export class StoreRepair {
     });
     this.#checking = this.#keepChecking(check, store, multiRaft);
     this.#inBackground(this.#checking);
-    this.#inBackground(this.#standDown(node));
+    this.#inBackground(this.#keepHandingOver(node));
+    this.#inBackground(this.#restartInTurn(node));
   }
 
   /** Keeps `#mayLose` current, and reports why the store must stay. */
@@ -327,28 +328,38 @@ export class StoreRepair {
       const obstacle = await look().catch(errorMessage);
       if (signal.aborted) return;
       this.#mayLose = obstacle === undefined ? check.coveredGroups : undefined;
-      this.#reportDamage(obstacle);
+      this.#reportDamage(this.#hasTurn ? "its repair waits for running steps" : obstacle);
       pauseMs = obstacle === undefined ? CHECK_MS : Math.min(2 * pauseMs, CHECK_MS_MAX);
     }
   }
 
-  /** Keeps handing leaderships over, and restarts the node as soon as its groups can spare it. */
-  async #standDown({ multiRaft, handOver }: RepairedNode): Promise<void> {
+  async #keepHandingOver({ multiRaft, handOver }: RepairedNode): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
       for (const replica of multiRaft.replicas()) abdicateIfStopped(replica, multiRaft);
       await handOver(HAND_OVER_MS);
-      const isTurn = this.#isRestartDue() && (await this.#turns?.isTurn(multiRaft));
-      // Another node may have gone down while the answers came.
-      const mayLose = isTurn && this.#isRestartDue() && !signal.aborted && this.#mayLose;
-      if (mayLose && this.#record(mayLose)) {
-        this.#isRestarting = true;
-        const text = `The store is damaged, and the next start repairs it: ${this.#damage}`;
-        this.#options.onFatal(new ClusterError("STORE_CORRUPTED", text));
-        return;
-      }
       await sleep(this.#options.scheduler, CHECK_MS, signal);
     }
+  }
+
+  /** Restarts the node as soon as its groups can spare it, and its running steps have ended. */
+  async #restartInTurn({ multiRaft, handOver }: RepairedNode): Promise<void> {
+    const { signal } = this.#closing;
+    while (!this.#hasTurn) {
+      await sleep(this.#options.scheduler, CHECK_MS, signal);
+      if (signal.aborted) return;
+      const isTurn = this.#isRestartDue() && (await this.#turns?.isTurn(multiRaft)) === true;
+      // Another node may have gone down while the answers came.
+      this.#hasTurn = isTurn && this.#isRestartDue() && !signal.aborted && this.#record([]);
+    }
+    await handOver(HAND_OVER_MS);
+    await this.#options.repair?.finishSteps();
+    if (signal.aborted) return;
+    // The node starts no more handlers, so it restarts even if it now has to keep its store.
+    this.#record(this.#mayLose ?? []);
+    this.#isRestarting = true;
+    const text = `The store is damaged, and the next start repairs it: ${this.#damage}`;
+    this.#options.onFatal(new ClusterError("STORE_CORRUPTED", text));
   }
 
   #isRestartDue(): boolean {

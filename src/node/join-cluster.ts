@@ -27,7 +27,7 @@ export type ClusterParts = Pick<
   | "dropStateMachine"
   | "onFatal"
 > &
-  Pick<StoreRepairOptions, "onDamaged">;
+  Pick<StoreRepairOptions, "onDamaged" | "finishSteps">;
 
 /** The delay between attempts to open a store on a full disk. */
 const SPACE_RETRY_MS = 2_000;
@@ -98,6 +98,7 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
       ...world.storeFolders,
       keysOfPartition: wholePartitionRange,
       onDamaged: parts.onDamaged,
+      finishSteps: parts.finishSteps,
     },
     removeEngine: (directory) => world.scratch?.remove(directory),
     security: nodeToNodeTls(options),

@@ -110,6 +110,9 @@ const LEADERS_WAIT_MS = 5_000;
  */
 const ADMIN_WAIT_MS = 500;
 
+/** Nobody has asked for the restart of a repair, so it waits far longer than a stop. */
+const REPAIR_WAIT_MS = { steps: 3_600_000, reports: 60_000 } as const;
+
 /**
  * Creates the parts of a node, connects them, and starts the node. `options.world` provides its
  * clocks, disks and network.
@@ -277,7 +280,7 @@ class StetNode {
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
     // Open the ingress before the admin API, but wait only briefly for it, since the ingress waits
     // for the election of leaders.
-    const isIngressOpen = this.#serveIngress(ingress, host);
+    const isIngressOpen = cluster.whenReplicasRun.then(() => this.#serveIngress(ingress, host));
     await withTimeout(this.#options.world.scheduler, ADMIN_WAIT_MS, isIngressOpen);
     const adminUrl = await this.#serveAdmin(node);
     await isIngressOpen;
@@ -333,6 +336,15 @@ class StetNode {
     await this.#awaitPeers();
   }
 
+  async #finishStepsForRepair(): Promise<void> {
+    const { invoker } = this.#deployments;
+    await invoker.windDown(REPAIR_WAIT_MS.steps);
+    invoker.stopping.cutOffSteps();
+    await this.#stop?.awaitLastReports(
+      this.#options.world.clock.monotonicMs() + REPAIR_WAIT_MS.reports,
+    );
+  }
+
   /** The peers cut their steps off at about the same time as this node, and then report that. */
   async #awaitPeers(): Promise<void> {
     const endMs = this.#stepsEndMs;
@@ -357,6 +369,7 @@ class StetNode {
       onDamaged: (prepareRestart) => {
         this.#prepareRestart = prepareRestart;
       },
+      finishSteps: () => this.#finishStepsForRepair(),
       onFatal: (error) => this.#end(error),
     });
     this.#cluster = cluster;
@@ -432,7 +445,10 @@ class StetNode {
     const introspection = await openSql(node);
     this.#introspection = introspection;
     this.#closers.push(() => introspection.close());
-    const admin = await openAdmin(node, introspection, () => this.#ingressUrl);
+    const admin = await openAdmin(node, introspection, {
+      ingressUrl: () => this.#ingressUrl,
+      knowsTime: () => this.#clocks.guarded.status().time !== undefined,
+    });
     this.#closers.push(async () => {
       await this.#ports.closeAdmin();
       admin.close();

@@ -33,7 +33,7 @@ export interface NodeWorld {
   readonly cluster: Pick<ClusterOptions, "platform" | "createTransport" | "busyShare">;
   readonly openEngine: typeof openRocksDbEngine;
   /** The folders of the engine's files. Without them, the node does not repair a damaged store. */
-  readonly storeFolders?: Omit<StoreRepairOptions, "keysOfPartition" | "onDamaged">;
+  readonly storeFolders?: Omit<StoreRepairOptions, "keysOfPartition" | "onDamaged" | "finishSteps">;
   /**
    * The disk for the temporary key-value stores that a restore uses. By default they are in memory.
    */

@@ -46,14 +46,11 @@ export function loadAdmin(): ReturnType<typeof importLate> {
   return loading;
 }
 
-/**
- * Creates the admin API from the parts of a node.
- * @param ingressUrl returns the address at which clients reach the ingress
- */
+/** Creates the admin API from the parts of a node. */
 export async function openAdmin(
   parts: NodeWithFeatures,
   introspection: Introspection,
-  ingressUrl: () => string,
+  { ingressUrl, knowsTime }: { ingressUrl(): string; knowsTime(): boolean },
 ): Promise<Admin> {
   const { world, logger, configuration, version, host, registry, cluster } = parts;
   const { discover, post } = parts.deployments;
@@ -116,6 +113,7 @@ export async function openAdmin(
     },
     logLinkOf: logLinkTemplate ? (run) => fillLogLink(logLinkTemplate, run) : undefined,
     versionInfo,
+    knowsTime,
     clusterHealth: () => ({
       clusterName: node.clusterName,
       metadataMembers: cluster.membership.nodes().map(({ nodeId }) => nodeId),

@@ -180,8 +180,8 @@ export const HALF_BROKEN: readonly DayEvent[] = [
       const node = secondOf(site);
       await site.involve(node);
       expect(damageOf(node));
-      // The node restarts itself for the repair.
-      const endOutage = site.noteOutage(node);
+      // The node's restart breaks its callers' connections, but may repeat no step.
+      site.hasLostNode = true;
       harm.flipBit(node);
       const verify = () => site.stet("partitions", "verify", ...ADMIN);
       const first = verify();
@@ -190,7 +190,7 @@ export const HALF_BROKEN: readonly DayEvent[] = [
         async repair() {
           await first;
           await until(() => !harm.hasReplacedStore(node) && "the node keeps its store");
-          await site.whenSettled().then(endOutage);
+          await site.whenSettled();
         },
         async finish() {
           const [before, after] = [await first, await verify()];
@@ -280,8 +280,8 @@ function failingReads(): DayEvent {
       await site.involve(node);
       // A replica that meets the error stops, and health says so.
       expect(damageOf(node, new RegExp(`"${node.name}"\\).*Input/output error`)));
-      // The node restarts itself for the repair.
-      const endOutage = site.noteOutage(node);
+      // The node's restart breaks its callers' connections, but may repeat no step.
+      site.hasLostNode = true;
       const mend = harm.failReads(node);
       await sleep(FAULT_NOTICED_MS);
       for (const name of names) {
@@ -297,8 +297,7 @@ function failingReads(): DayEvent {
         summary: `${node.name} cannot read its files of large values`,
         async repair() {
           await replaced.then(mend);
-          // Late in the day, the node has gigabytes to copy.
-          await insist(() => site.whenSettled()).then(endOutage);
+          await insist(() => site.whenSettled());
         },
         finish: async () => [...(await served), ...(await replaced)],
       };

@@ -4,6 +4,7 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { runBuilt } from "#fixtures/run-built";
 import { type ClusterNode, TestCluster } from "../../faults/failover/cluster.ts";
 import { shiftClock } from "../../faults/failover/harm.ts";
 
@@ -98,4 +99,23 @@ test("an operator decides between two clocks with --unsafe-trust-clock", async (
 
   await expect.poll(() => healthOf(0), POLL).toMatch(/is 172\d{3}\.\d s ahead/);
   expect(runsOf("tomorrow")).toEqual([]);
+});
+
+test("a lone node lets an operator in, and stamps nothing until a second one starts", async () => {
+  await losePower();
+  shiftClock(nodeAt(0), 0);
+  cluster.startNode(1);
+  const { admin, ingress } = nodeAt(1).process;
+  const headers = { "content-type": "application/json" };
+  const post = (path: string) => fetch(`${admin}${path}`, { method: "POST", body: "{}", headers });
+
+  await expect.poll(async () => (await post("/stet/cluster/cluster.status")).ok, POLL).toBe(true);
+  const status = await runBuilt(["metadata", "status"], { env: { RESTATE_ADMIN_URL: admin } });
+  expect(status.stdout).toContain("LOG-TERM");
+  expect(await (await post("/deployments")).text()).toContain("majority of clocks");
+  await expect(fetch(`${ingress}/restate/health`)).rejects.toThrow();
+  cluster.startNode(0);
+
+  await callAll("no-longer-alone");
+  expect((await post("/deployments")).status).not.toBe(503);
 });

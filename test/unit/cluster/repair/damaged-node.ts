@@ -155,6 +155,7 @@ export async function damagedNode(confState = TRIO) {
     removeFolder: (path) => void folders.delete(path),
     spaceOf: () => space,
     onDamaged: vi.fn<StoreRepairOptions["onDamaged"]>(),
+    finishSteps: vi.fn(async (): Promise<void> => undefined),
   } satisfies StoreRepairOptions;
   const texts = new Map<string, string>();
   const directory = stub<DataDirectory>({

@@ -96,12 +96,11 @@ describe.each([
 ])("a store that says %j is refused as %s", (text, code) => {
   const error = Object.assign(new Error(text), { code: "EIO" });
 
-  test.each([[["db"]], [["db", "db.new"]]])("and %j stay as they are", async (folders) => {
-    for (const folder of folders) await node.open(folder);
+  test("and stays as it is", async () => {
     letPeersHold(0, 1);
 
     await expect(open(undefined, failingWith(error))).rejects.toMatchObject({ code });
-    expect([...node.folders.keys()]).toEqual(folders);
+    expect([...node.folders.keys()]).toEqual(["db"]);
     expect(node.directory.writeText).not.toHaveBeenCalled();
   });
 
@@ -134,6 +133,30 @@ test("a node that nobody dials says so, and dials the members that a seed lists"
   expect(meanwhile).toEqual([{ detail: expect.stringContaining("metadata-client.addresses") }]);
   expect(setPeer.mock.calls).toEqual([[2, { address: "b:1", generation: 0 }]]);
   expect(node.stored().lost).toEqual(lostOf(0, 1, 2));
+});
+
+test("a node keeps its turn while its steps end, and says what it waits for", async () => {
+  const steps = Promise.withResolvers<void>();
+  node.repair.finishSteps.mockReturnValue(steps.promise);
+  await startDamaged();
+
+  expect([await restartsWithin(60_000), await phase()]).toEqual([false, "repairing"]);
+  expect(JSON.stringify(node.reported["STORE_DAMAGED"])).toContain("waits for running steps");
+  steps.resolve();
+
+  expect(await restartsWithin(1)).toBe(true);
+});
+
+test("a node that is stopped while its steps end does not restart", async () => {
+  const steps = Promise.withResolvers<void>();
+  node.repair.finishSteps.mockReturnValue(steps.promise);
+  const { repair } = await startDamaged();
+  await node.world.runFor(60_000);
+
+  await repair.close();
+  steps.resolve();
+
+  expect(await restartsWithin(1)).toBe(false);
 });
 
 describe("a start", () => {
