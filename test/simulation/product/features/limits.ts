@@ -166,7 +166,7 @@ export const LIMIT_FEATURES: readonly Feature[] = [
 async function useWithPermits(run: Run, call: Call, attempt: SimAttempt): Promise<void> {
   const { job } = call;
   const mayGiveUp = job.features.has("max_wait");
-  const held: object[] = [];
+  const held: { permit: unknown; used?: object }[] = [];
   let failure: unknown;
   try {
     for (const limit of job.permits) {
@@ -186,6 +186,8 @@ async function useWithPermits(run: Run, call: Call, attempt: SimAttempt): Promis
     if (!isTerminal(error, 409) && !(mayGiveUp && isTerminal(error, 429))) throw error;
     if (isTerminal(error, 409)) failure = error;
   }
+  // A cancelled handler has no result that tells its use, so its reservation stays.
+  if (failure !== undefined) for (const each of held) delete each.used;
   for (const each of held) await attempt.send({ service: LIMITS, handler: "release" }, each);
   if (failure === undefined && job.permits.includes(MODEL)) await checkOwnBudgets(call, attempt);
   if (failure !== undefined) throw failure;
