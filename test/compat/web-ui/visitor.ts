@@ -36,7 +36,7 @@ const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   // How often something was tried when the page was opened.
   [/\b\d+(?:st|nd|rd|th) attempt\b|\b\d+ attempts\b/g, "$COUNT"],
   // "3 x avg" compares a duration of milliseconds with others.
-  [/\n(?:≈\s*)?(?:[<>]?[\d.]+\s*)?x\s+avg\b/g, ""],
+  [/\n(?:≈\s*)?(?:[<>≥]?[\d.]+\s*)?x\s+avg\b/g, ""],
   // Ticks of an axis of time.
   [/[\n\t]\+\$DURATION(?![^\n\t])/g, ""],
   // Places in the code of a handler, which are as deep as its timers have it.
