@@ -23,6 +23,7 @@ import { editDocument } from "../metadata/edit-document.ts";
 import { type PlacementController, requestLiveNodeReports } from "../placement/controller.ts";
 import {
   holdsMetadataVote,
+  isChangingLeader,
   leaderReportsByPartition,
   METADATA_PARTITION,
 } from "../placement/node-report.ts";
@@ -48,6 +49,9 @@ import {
   readWholeNumber,
   requirePartitionTable,
 } from "./table-editor.ts";
+
+/** A transfer of leadership is no outage, so the status gives it this long to end. */
+const LEADER_CHANGE_MS = 300;
 
 /** The dependencies of the handlers of operators' calls. */
 export interface OperatorServiceOptions {
@@ -142,8 +146,12 @@ export class OperatorServices {
    * group.
    */
   async #status(): Promise<StatusReply> {
-    const { cluster, clusterName, describeProgram } = this.#options;
-    const reports = await requestLiveNodeReports(cluster);
+    const { cluster, clusterName, describeProgram, scheduler } = this.#options;
+    let reports = await requestLiveNodeReports(cluster);
+    if (isChangingLeader(reports)) {
+      await sleep(scheduler, LEADER_CHANGE_MS);
+      reports = await requestLiveNodeReports(cluster);
+    }
     const metadataLeader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
     const partitions = await this.#partitions.rows(reports);
     return {

@@ -146,6 +146,17 @@ export function leaderReportsByPartition(
   return leaders;
 }
 
+/** True if a group has no leader, but a candidate or a follower of a node that has answered. */
+export function isChangingLeader(reports: readonly NodeReport[]): boolean {
+  const leaders = leaderReportsByPartition(reports);
+  return reports
+    .flatMap(({ replicas }) => replicas.filter(({ partitionId }) => !leaders.has(partitionId)))
+    .some(
+      ({ role, leaderNode }) =>
+        role === "candidate" || reports.some(({ nodeId }) => nodeId === leaderNode),
+    );
+}
+
 /** The membership of a group, from its leader's report and those of its voters. */
 export function observedGroupOf(
   report: LeaderReport,
