@@ -373,8 +373,6 @@ export interface Cluster {
    * controller and operators, starting with the metadata group.
    */
   replicaStatus(): readonly ReplicaReport[];
-  /** Resolves when the partitions have started. Only an unknown time delays that past the start. */
-  readonly whenReplicasRun: Promise<void>;
   /**
    * Transfers every leadership of this node to other nodes. Resolves when that is done, when no
    * other node can take over, or after `deadlineMs`. The node accepts no new leaderships

@@ -1,5 +1,5 @@
 import { backoffMs } from "#async/backoff";
-import { sleep, withTimeout } from "#async/sleep";
+import { sleep } from "#async/sleep";
 import { assertPresent } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
@@ -56,8 +56,6 @@ const BACKOFF = { firstMs: 100, maxMs: 5_000 };
 const WAIT_LOG_INTERVAL_MS = 7_000;
 /** The delays between looks at the clocks. The first pings usually arrive within milliseconds. */
 const CLOCK_BACKOFF = { firstMs: 5, maxMs: 250 };
-/** After this wait for a time, the start goes on without partitions, so that operators get in. */
-const CLOCK_WAIT_MS = 3_000;
 
 /**
  * One member of a cluster: the implementation of `Cluster` that `startCluster` returns. It starts
@@ -69,7 +67,6 @@ export class ClusterNode implements Cluster {
   readonly transport: NodeTransport;
   readonly membership: ClusterMembership;
   readonly fitness: FitnessMonitor;
-  whenReplicasRun: Promise<void> = Promise.resolve();
   readonly #foundation: NodeBaseResources;
   readonly #nodeId: number;
   readonly #startMs: number;
@@ -237,18 +234,7 @@ export class ClusterNode implements Cluster {
     const { commit } = machinery.metadataReplica.log.hardState;
     await this.#wait(known.then(() => group.whenApplied(commit)));
     this.#neighbours.start();
-    const hasTime = this.#waitForTime();
-    this.whenReplicasRun = hasTime.then(() => this.#startReplicas(machinery));
-    // The program awaits this later, if it gets that far.
-    this.whenReplicasRun.catch(() => undefined);
-    await withTimeout(options.scheduler, CLOCK_WAIT_MS, hasTime);
-    const isWaiting = options.clocks?.knowsTime(this.membership) === false;
-    if (!isWaiting || !directory.identity.isProvisioned) await this.whenReplicasRun;
-  }
-
-  async #startReplicas(machinery: NodeComponents): Promise<void> {
-    const { directory, seed } = this.#foundation;
-    const { documents } = machinery;
+    await this.#waitForTime();
     machinery.followsTable = true;
     directory.setProvisioned();
     const placement = assertPresent(documents.placement, "the partition table is known");
@@ -339,7 +325,6 @@ export class ClusterNode implements Cluster {
     let records: readonly Uint8Array[] | undefined;
     for (let looks = 0; clocks?.knowsTime(this.membership) === false; looks++) {
       throwIfStartAborted(options);
-      if (this.#isClosed) throw new ClusterError("CLUSTER_CLOSED", "The node stops");
       const delayMs = backoffMs(CLOCK_BACKOFF, looks);
       if (delayMs === CLOCK_BACKOFF.maxMs) {
         records ??= readLastRecords(this.#parts.multiRaft.store);

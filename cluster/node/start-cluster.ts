@@ -28,8 +28,8 @@ const FATAL_REFUSALS = new Set(["STALE_GENERATION", "NODE_REMOVED"]);
  * Starts this node: opens `dataDirectory`, finds its cluster or creates one, and runs its groups.
  *
  * Resolves when the node belongs to a cluster and knows the partition table, and every partition
- * that is placed here has its state machine or waits for the time (`whenReplicasRun`).
- * `autoProvision` and `seedAddresses` determine whether an empty directory becomes a cluster
+ * that is placed here has its state machine. Partitions learn through `onLeadership` that they
+ * lead. `autoProvision` and `seedAddresses` determine whether an empty directory becomes a cluster
  * of one, joins a cluster, or waits.
  * @throws ClusterError `DATA_DIRECTORY_LOCKED`, `DATA_DIRECTORY_MISMATCH`, `LOG_CORRUPTED`,
  *   `NODE_NAME_TAKEN`, `NODE_ID_TAKEN`, `CLUSTER_MISMATCH`, `INITIALIZATION_TIMED_OUT`

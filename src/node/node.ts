@@ -280,7 +280,7 @@ class StetNode {
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
     // Open the ingress before the admin API, but wait only briefly for it, since the ingress waits
     // for the election of leaders.
-    const isIngressOpen = cluster.whenReplicasRun.then(() => this.#serveIngress(ingress, host));
+    const isIngressOpen = this.#serveIngress(ingress, host);
     await withTimeout(this.#options.world.scheduler, ADMIN_WAIT_MS, isIngressOpen);
     const adminUrl = await this.#serveAdmin(node);
     await isIngressOpen;
@@ -445,10 +445,7 @@ class StetNode {
     const introspection = await openSql(node);
     this.#introspection = introspection;
     this.#closers.push(() => introspection.close());
-    const admin = await openAdmin(node, introspection, {
-      ingressUrl: () => this.#ingressUrl,
-      knowsTime: () => this.#clocks.guarded.status().time !== undefined,
-    });
+    const admin = await openAdmin(node, introspection, () => this.#ingressUrl);
     this.#closers.push(async () => {
       await this.#ports.closeAdmin();
       admin.close();

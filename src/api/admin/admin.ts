@@ -81,8 +81,6 @@ export type AdminOptions = Omit<
     readonly peers?: BulkOperationPeers;
     /** The origins and names that the configuration allows to browsers. */
     readonly browserAddresses?: BrowserAddresses;
-    /** While this returns false, only changes that repair the cluster or its access pass. */
-    readonly knowsTime?: () => boolean;
     /** The folder of the built console. Without it, no console is served. */
     readonly webUiFolder?: string | undefined;
   };
@@ -172,11 +170,6 @@ function mayChangeRegistry({ access, subject }: Operation): boolean {
   return access === "change" && (subject === "deployments" || subject === "services");
 }
 
-/** The operations on certificates and tokens have the subject `everything`. */
-function needsTime({ access, subject }: Operation): boolean {
-  return access === "change" && subject !== "cluster" && subject !== "everything";
-}
-
 /** Takes requests through routing, validation, handler and error mapping. */
 class AdminServer {
   readonly #services: AllAdminServices;
@@ -187,12 +180,13 @@ class AdminServer {
   readonly #requestsMax: number;
   readonly #readBodyBudget: BodyBudget;
   readonly #changeBodyBudget: BodyBudget;
-  readonly #knowsTime: AdminOptions["knowsTime"];
   #requestCount = 0;
 
-  constructor(services: AllAdminServices, webUi: WebUi, options: AdminOptions) {
-    const { concurrentRequestsMax = Infinity, rates, memoryScale = 1, browserAddresses } = options;
-    this.#knowsTime = options.knowsTime;
+  constructor(
+    services: AllAdminServices,
+    webUi: WebUi,
+    { concurrentRequestsMax = Infinity, rates, memoryScale = 1, browserAddresses }: AdminOptions,
+  ) {
     const budgetOf = (bytes: number) =>
       new BodyBudget(Math.max(bytes * memoryScale, LARGE_BODY_BYTES_MAX));
     this.#readBodyBudget = budgetOf(READ_BODY_BUDGET_BYTES);
@@ -277,10 +271,6 @@ class AdminServer {
       requestId: this.#nameRequest(request, response),
     };
     const identity = await this.#authorizer.admit(operation, credentials);
-    if (needsTime(operation) && this.#knowsTime?.() === false) {
-      const text = 'This node waits for a majority of clocks; "stet cluster health" has the remedy';
-      throw new AdminError("PARTITION_UNAVAILABLE", text);
-    }
     const hold = (
       operation.access === "change" ? this.#changeBodyBudget : this.#readBodyBudget
     ).hold();

@@ -6,7 +6,7 @@ const CHECKED_MS = 250;
 
 /**
  * The clock from which all parts of a node read the time of `chooseTime`. Until there is one, it
- * gives the wall clock's, and the node runs neither partitions nor its ingress.
+ * gives the wall clock's, and the node's start waits. So no part has to check.
  *
  * A reading costs one comparison more than that of the wall clock: a jump that matters leaves the
  * short range which the last check has covered.

@@ -46,11 +46,14 @@ export function loadAdmin(): ReturnType<typeof importLate> {
   return loading;
 }
 
-/** Creates the admin API from the parts of a node. */
+/**
+ * Creates the admin API from the parts of a node.
+ * @param ingressUrl returns the address at which clients reach the ingress
+ */
 export async function openAdmin(
   parts: NodeWithFeatures,
   introspection: Introspection,
-  { ingressUrl, knowsTime }: { ingressUrl(): string; knowsTime(): boolean },
+  ingressUrl: () => string,
 ): Promise<Admin> {
   const { world, logger, configuration, version, host, registry, cluster } = parts;
   const { discover, post } = parts.deployments;
@@ -113,7 +116,6 @@ export async function openAdmin(
     },
     logLinkOf: logLinkTemplate ? (run) => fillLogLink(logLinkTemplate, run) : undefined,
     versionInfo,
-    knowsTime,
     clusterHealth: () => ({
       clusterName: node.clusterName,
       metadataMembers: cluster.membership.nodes().map(({ nodeId }) => nodeId),

@@ -101,21 +101,14 @@ test("an operator decides between two clocks with --unsafe-trust-clock", async (
   expect(runsOf("tomorrow")).toEqual([]);
 });
 
-test("a lone node lets an operator in, and stamps nothing until a second one starts", async () => {
+test("a lone node answers an operator on its node port, and opens no other", async () => {
   await losePower();
-  shiftClock(nodeAt(0), 0);
   cluster.startNode(1);
-  const { admin, ingress } = nodeAt(1).process;
-  const headers = { "content-type": "application/json" };
-  const post = (path: string) => fetch(`${admin}${path}`, { method: "POST", body: "{}", headers });
+  const { admin, node } = nodeAt(1).process;
+  const stet = async (...words: string[]) =>
+    (await runBuilt([...words, "--address", new URL(node).host])).stdout;
 
-  await expect.poll(async () => (await post("/stet/cluster/cluster.status")).ok, POLL).toBe(true);
-  const status = await runBuilt(["metadata", "status"], { env: { RESTATE_ADMIN_URL: admin } });
-  expect(status.stdout).toContain("LOG-TERM");
-  expect(await (await post("/deployments")).text()).toContain("majority of clocks");
-  await expect(fetch(`${ingress}/restate/health`)).rejects.toThrow();
-  cluster.startNode(0);
-
-  await callAll("no-longer-alone");
-  expect((await post("/deployments")).status).not.toBe(503);
+  await expect.poll(() => stet("cluster", "health"), POLL).toContain("majority of clocks");
+  expect(await stet("metadata", "status")).toContain("LOG-TERM");
+  await expect(fetch(`${admin}/health`)).rejects.toThrow();
 });
