@@ -180,8 +180,8 @@ export const HALF_BROKEN: readonly DayEvent[] = [
       const node = secondOf(site);
       await site.involve(node);
       expect(damageOf(node));
-      // The node's restart breaks its callers' connections, but may repeat no step.
-      site.hasLostNode = true;
+      // A compaction that meets the bit ends all writes, and so the process.
+      const endOutage = site.noteOutage(node);
       harm.flipBit(node);
       const verify = () => site.stet("partitions", "verify", ...ADMIN);
       const first = verify();
@@ -190,7 +190,7 @@ export const HALF_BROKEN: readonly DayEvent[] = [
         async repair() {
           await first;
           await until(() => !harm.hasReplacedStore(node) && "the node keeps its store");
-          await site.whenSettled();
+          await site.whenSettled().then(endOutage);
         },
         async finish() {
           const [before, after] = [await first, await verify()];

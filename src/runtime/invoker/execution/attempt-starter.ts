@@ -170,9 +170,14 @@ export class AttemptStarter {
     const { attemptCount } = active;
     active.memory ??= this.#parts.environment.replays.takeForRead(active);
     const isCurrent = () => active.phase === "starting" && active.attemptCount === attemptCount;
+    const hadStalled = this.#options.hasStalled?.();
     read
       .then((value) => {
-        if (isCurrent()) proceed(value);
+        if (!isCurrent()) return;
+        const hasStalled = !hadStalled && this.#options.hasStalled?.();
+        const confirmed = hasStalled ? confirmLeadIfLate(active, this.#options) : undefined;
+        if (confirmed === undefined) proceed(value);
+        else this.#whenRead(active, confirmed, () => proceed(value));
       })
       .catch((error: unknown) => {
         if (isCurrent()) this.#failRead(active, error);

@@ -82,3 +82,18 @@ test("after a stall, no handler starts or goes on until the leader is confirmed"
   await node.answer("resolve");
   expect(node.stream.sent).toHaveLength(before + 2);
 });
+
+test("an attempt that was being prepared during a stall waits until the leader is confirmed", async () => {
+  let hasStalled = false;
+  const node = new Leader({ hasStalled: () => hasStalled });
+  const readInput = node.readInput.bind(node);
+  node.readInput = async (id) => await readInput(id);
+  node.invoke();
+
+  hasStalled = true;
+  await expect.poll(() => node.confirmations.length + node.streams.length).toBe(1);
+
+  expect(node.streams).toEqual([]);
+  await node.answer("resolve");
+  expect(node.streams).toHaveLength(1);
+});
