@@ -58,6 +58,8 @@ export type {
   StatusReply,
 } from "./operators/replies.ts";
 export { type PartitionDescriptor, PartitionTable } from "./partitioning/index.ts";
+export { requestNodeReports } from "./placement/controller.ts";
+export type { MissingVotes } from "./placement/missing-votes.ts";
 export type {
   MemberReport,
   NodeReport,

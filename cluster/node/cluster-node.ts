@@ -34,12 +34,18 @@ import { enableNewestFormat, isOnlyNode } from "../operators/format-upgrade.ts";
 import { OperatorServices } from "../operators/operator-services.ts";
 import { RECOVER_ALONE_SERVICE, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
 import {
+  CaughtUpReplicas,
+  findMissingVotes,
+  type MissingVotes,
+} from "../placement/missing-votes.ts";
+import {
   NODE_REPORT_SERVICE,
   type NodeReport,
   type ReplicaReport,
 } from "../placement/node-report.ts";
 import { PARTITION_TABLE_DOCUMENT } from "../placement/partition-table-codec.ts";
 import { findGroupPeerNodes } from "./close-nodes.ts";
+import { targetMembershipOf } from "./group-targets.ts";
 import { readLastRecords } from "./last-records.ts";
 import { LeadershipHandover } from "./leadership-handover.ts";
 import { monitorNode } from "./monitor-node.ts";
@@ -72,6 +78,7 @@ export class ClusterNode implements Cluster {
   readonly #startMs: number;
   readonly #neighbours: ConnectivityProber;
   readonly #incarnations = new DuplicateNodeDetector();
+  readonly #caughtUp = new CaughtUpReplicas();
   #machinery: NodeComponents | undefined;
   #handover: LeadershipHandover | undefined;
   #operators: OperatorServices | undefined;
@@ -189,6 +196,19 @@ export class ClusterNode implements Cluster {
       vitals: this.fitness.vitals(),
       electionMs: electionMsOf(options.timing),
     };
+  }
+
+  async catchUp(): Promise<MissingVotes> {
+    const { multiRaft, documents, metadataReplica, liveness } = this.#parts;
+    await Promise.all(multiRaft.replicas().map((replica) => this.#caughtUp.catchUp(replica)));
+    const target = targetMembershipOf(documents, metadataReplica.status(), liveness);
+    return findMissingVotes({
+      self: this.membership.self,
+      nodes: assertPresent(documents.nodes, "a started node knows the nodes").nodes,
+      placement: assertPresent(documents.placement, "a started node has a partition table"),
+      metadataVoters: assertPresent(target, "the nodes determine the metadata's voters").voters,
+      caughtUp: this.groups().filter(({ group }) => this.#caughtUp.has(multiRaft.replica(group))),
+    });
   }
 
   async drainLeadership(deadlineMs: number): Promise<void> {
