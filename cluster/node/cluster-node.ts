@@ -207,6 +207,7 @@ export class ClusterNode implements Cluster {
       nodes: assertPresent(documents.nodes, "a started node knows the nodes").nodes,
       placement: assertPresent(documents.placement, "a started node has a partition table"),
       metadataVoters: assertPresent(target, "the nodes determine the metadata's voters").voters,
+      isAlive: liveness.isAlive,
       caughtUp: this.groups().filter(({ group }) => this.#caughtUp.has(multiRaft.replica(group))),
     });
   }

@@ -1,4 +1,5 @@
 /** Finds the groups that count on a node which cannot yet stand in for another member. */
+import type { PartitionReplica } from "#partitioning";
 import { machineOf } from "../membership/machines.ts";
 import { mayHoldReplicas, type NodeRecord } from "../membership/nodes-document.ts";
 import { isLoneVoter } from "../multiraft/lone-member.ts";
@@ -23,6 +24,7 @@ export interface VoteSources {
   readonly metadataVoters: readonly number[];
   /** This node's replicas that have caught up since its start. */
   readonly caughtUp: readonly ReplicaStatus[];
+  isAlive(nodeId: number): boolean;
 }
 
 /**
@@ -30,34 +32,59 @@ export interface VoteSources {
  * partitions at a time. The others still list the node that it replaces, or lack a replica.
  */
 export function findMissingVotes(sources: VoteSources): MissingVotes {
-  const { self, nodes, placement, metadataVoters, caughtUp } = sources;
+  const { self, nodes, placement, metadataVoters, caughtUp, isAlive } = sources;
   const local = nodes.filter((node) => machineOf(node) === machineOf(self));
   const eligible = nodes.filter(mayHoldReplicas);
   const voterCount = voterCountFor(placement.replication, new Set(eligible.map(machineOf)).size);
   const isOwn = ({ nodeId }: { readonly nodeId: number }) => nodeId === self.nodeId;
-  const isMissing = (partitionId: number, replicaId: number, mustVote: boolean): boolean => {
+  const isMissing = (
+    partitionId: number,
+    replicaId: number,
+    target: readonly PartitionReplica[],
+  ) => {
     const status = caughtUp.find(({ group }) => group === partitionId + 1);
     if (status?.replicaId !== replicaId || status.isStopped || status.isRestoring) return true;
     const { voters, votersOutgoing } = status.confState;
+    // Newcomers are promoted together, so one that is down would keep all others unready.
+    const isBlocked = target.some(
+      (it) => !voters.includes(it.replicaId) && !isOwn(it) && !isAlive(it.nodeId),
+    );
+    const mustVote = !isBlocked && target.some((each) => each.replicaId === replicaId);
     return mustVote && (!voters.includes(replicaId) || votersOutgoing.length > 0);
   };
   const waiting = placement.partitions.filter((partition) => {
     const { partitionId, replicas, isPlacementFrozen } = partition;
     const own = allReplicas(partition).find(isOwn);
-    if (own !== undefined) return isMissing(partitionId, own.replicaId, replicas.includes(own));
+    if (own !== undefined) return isMissing(partitionId, own.replicaId, replicas);
     if (isPlacementFrozen || replicas.length >= voterCount || !eligible.some(isOwn)) return false;
     return !replicas.some(({ nodeId }) => local.some((node) => node.nodeId === nodeId));
   });
   const partitionIds = waiting.map(({ partitionId }) => partitionId);
-  if (isMissing(METADATA_PARTITION, self.nodeId, metadataVoters.includes(self.nodeId))) {
+  const ofMetadata = metadataVoters.map((nodeId) => ({ nodeId, replicaId: nodeId }));
+  if (isMissing(METADATA_PARTITION, self.nodeId, ofMetadata)) {
     partitionIds.unshift(METADATA_PARTITION);
   }
-  // The controller drops the record of a replaced node once no group lists it. In a document from
-  // before this node has joined, that record is not marked as gone yet.
-  const replaced = local.filter(
-    (node) => !isOwn(node) && (node.storageState === "gone" || node.nodeName === self.nodeName),
+  return {
+    partitionIds,
+    replacedNodeIds: findReplaced(local, sources).map(({ nodeId }) => nodeId),
+  };
+}
+
+/**
+ * The controller drops the record of a replaced node once no group lists it. In a document from
+ * before this node has joined, that record is not marked as gone yet. A machine that returns empty
+ * with fewer threads leaves nodes whose names nobody takes; they are older than all that run.
+ */
+function findReplaced(local: readonly NodeRecord[], { self, placement, isAlive }: VoteSources) {
+  const others = local.filter(({ nodeId }) => nodeId !== self.nodeId);
+  const oldestId = Math.min(self.nodeId, ...others.map(({ nodeId }) => nodeId).filter(isAlive));
+  const holders = new Set(placement.partitions.flatMap(allReplicas).map(({ nodeId }) => nodeId));
+  return others.filter(
+    ({ nodeId, nodeName, storageState }) =>
+      storageState === "gone" ||
+      nodeName === self.nodeName ||
+      (nodeId < oldestId && holders.has(nodeId)),
   );
-  return { partitionIds, replacedNodeIds: replaced.map(({ nodeId }) => nodeId) };
 }
 
 /** Remembers which replicas have caught up. Each does so once, so that load cannot hold it back. */

@@ -158,6 +158,22 @@ describe("an empty node that takes over a name", () => {
     await trial.callAll(trial.servers[0]);
   });
 
+  test("waits for the replicas of a thread that its machine no longer has", async () => {
+    const trial = await AccountCluster.start(3, { threads: 2, partitionCount: 6 });
+    const [first, second] = trial.servers.slice(4) as [SimServer, SimServer];
+    const { nodeId } = second;
+    second.crash();
+    replace([first]);
+    await trial.world.runFor(45_000);
+    expect(await trial.statusOf(first, READY)).toBe(503);
+
+    await trial.operate("nodes.remove", { nodeId });
+    await trial.world.runFor(15_000);
+
+    expect(await trial.statusOf(first, READY)).toBe(200);
+    expect(Math.min(...countLiveVoters(trial))).toBe(3);
+  });
+
   test("stays unready if a partition has lost its majority, unlike one that returns", async () => {
     const trial = await AccountCluster.start(5);
     const [survivor, ...lost] = trial.servers.filter(({ host }) => host?.partitionIds.includes(0));

@@ -163,7 +163,7 @@ function describeMissing({ partitionIds, replacedNodeIds }: MissingVotes): strin
   const groups = partitionIds.map((id) => (id < 0 ? "the metadata" : `partition ${id}`));
   if (groups.length === 0) return CATCHING_UP;
   const more = groups.length > 1 ? ` and ${groups.length - 1} more` : "";
-  return `${CATCHING_UP}, with ${groups[0]}${more}`;
+  return `${CATCHING_UP}, with ${groups[0]}${more}. If that lasts, see "stet cluster health"`;
 }
 
 /** False only if every live node says that it leads none of these partitions. */

@@ -89,7 +89,8 @@ test.each([
   },
 );
 
-const BEHIND = "this node is catching up after its start, with partition 4 and 1 more";
+const BEHIND =
+  'this node is catching up after its start, with partition 4 and 1 more. If that lasts, see "stet cluster health"';
 const LEADER = { partitionId: 4, role: "leader" };
 
 test.each([

@@ -15,6 +15,7 @@ function node(nodeId: number, fields: object = {}) {
 }
 
 interface Changes {
+  readonly down?: number;
   readonly self?: object;
   readonly fourth?: object;
   readonly partition?: object;
@@ -34,7 +35,8 @@ function find({ fourth, metadataVoters = [1, 2, 3], ...changes }: Changes) {
     ...members([1, 2, 3]),
     ...fields,
   }));
-  return findMissingVotes(stub({ self, nodes, placement, metadataVoters, caughtUp }));
+  const isAlive = (nodeId: number) => nodeId !== changes.down;
+  return findMissingVotes(stub({ isAlive, self, nodes, placement, metadataVoters, caughtUp }));
 }
 
 const SHORT = { replicas: on(1, 2) };
@@ -43,6 +45,8 @@ const LEAVING = { replicas: on(1, 2, 4), leaving: on(3) };
 test.each<[string, number[], Changes]>([
   ["votes everywhere", [], {}],
   ["is a learner", [0], { replica: members([1, 2]) }],
+  ["learns beside a voter that is down", [0], { replica: members([1, 2]), down: 2 }],
+  ["learns beside a learner that is down", [], { replica: members([1]), down: 2 }],
   ["is being promoted", [0], { replica: members([1, 2, 3], [1, 2, 9]) }],
   ["still runs an earlier replica", [0], { replica: { replicaId: 9 } }],
   ["has a stopped replica", [0], { replica: { isStopped: true } }],
