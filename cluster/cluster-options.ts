@@ -170,6 +170,8 @@ export interface StoreRepairOptions {
    * should start again.
    */
   onDamaged(prepareRestart: (error: unknown) => boolean): void;
+  /** Resolves when a restart repeats no work. The restart follows in any case. */
+  finishSteps(): Promise<void>;
 }
 
 export interface ClusterOptions {

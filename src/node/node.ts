@@ -112,6 +112,9 @@ const LEADERS_WAIT_MS = 5_000;
  */
 const ADMIN_WAIT_MS = 500;
 
+/** Nobody has asked for the restart of a repair, so it waits far longer than a stop. */
+const REPAIR_WAIT_MS = { steps: 3_600_000, reports: 60_000 } as const;
+
 /**
  * Creates the parts of a node, connects them, and starts the node. `options.world` provides its
  * clocks, disks and network.
@@ -335,6 +338,15 @@ class StetNode {
     await this.#awaitPeers();
   }
 
+  async #finishStepsForRepair(): Promise<void> {
+    const { invoker } = this.#deployments;
+    await invoker.windDown(REPAIR_WAIT_MS.steps);
+    invoker.stopping.cutOffSteps();
+    await this.#stop?.awaitLastReports(
+      this.#options.world.clock.monotonicMs() + REPAIR_WAIT_MS.reports,
+    );
+  }
+
   /** The peers cut their steps off at about the same time as this node, and then report that. */
   async #awaitPeers(): Promise<void> {
     const endMs = this.#stepsEndMs;
@@ -359,6 +371,7 @@ class StetNode {
       onDamaged: (prepareRestart) => {
         this.#prepareRestart = prepareRestart;
       },
+      finishSteps: () => this.#finishStepsForRepair(),
       onFatal: (error) => this.#end(error),
     });
     this.#cluster = cluster;

@@ -4,6 +4,7 @@ import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { runBuilt } from "#fixtures/run-built";
 import { type ClusterNode, TestCluster } from "../../faults/failover/cluster.ts";
 import { shiftClock } from "../../faults/failover/harm.ts";
 
@@ -98,4 +99,16 @@ test("an operator decides between two clocks with --unsafe-trust-clock", async (
 
   await expect.poll(() => healthOf(0), POLL).toMatch(/is 172\d{3}\.\d s ahead/);
   expect(runsOf("tomorrow")).toEqual([]);
+});
+
+test("a lone node answers an operator on its node port, and opens no other", async () => {
+  await losePower();
+  cluster.startNode(1);
+  const { admin, node } = nodeAt(1).process;
+  const stet = async (...words: string[]) =>
+    (await runBuilt([...words, "--address", new URL(node).host])).stdout;
+
+  await expect.poll(() => stet("cluster", "health"), POLL).toContain("majority of clocks");
+  expect(await stet("metadata", "status")).toContain("LOG-TERM");
+  await expect(fetch(`${admin}/health`)).rejects.toThrow();
 });
