@@ -116,8 +116,6 @@ export async function serve(
   }
   const link = machinePart && new ParentProcessLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
-  const removal = PodRemoval.of(process.env);
-  if (removal?.isMarked) return await removal.wait(logger, stopped);
   if (link === undefined) {
     // The condition has logged the settings that are not kept, but `stet dev` hides that line.
     const unlogged = notices.filter((each) => companion !== undefined || !unkept.includes(each));
@@ -135,6 +133,8 @@ export async function serve(
     }
   }
 
+  const removal = PodRemoval.of(process.env, machinePart);
+  if (removal?.isMarked) return await removal.wait(logger, stopped);
   const stopping = new AbortController();
   const stop = stopped.then(() => stopping.abort());
   const { clusterName, nodeName, shutdownTimeoutMs } = configuration.node;
@@ -201,8 +201,7 @@ function withRestarts(
 ): NodeWorld {
   const onRemoved = (): void => {
     if (removal === undefined) return;
-    // A further node of a machine also leaves when worker.threads is lowered.
-    if ((machinePart?.index ?? 1) === 1) removal.mark();
+    removal.mark();
     if (machinePart === undefined) runAgain();
     process.exit(1);
   };

@@ -5,6 +5,12 @@ import type { Logger } from "#base/logger";
 
 const REMINDER_MS = 60_000;
 
+/** With `worker.threads`, a pod has `count` nodes, whose indexes begin at 1. */
+interface NodeOfPod {
+  readonly index: number;
+  readonly count: number;
+}
+
 /**
  * Lets a pod of the Helm chart wait once its node has been removed from the cluster, since
  * Kubernetes would restart it without end. The node ends as always, but leaves a mark for its next
@@ -13,37 +19,50 @@ const REMINDER_MS = 60_000;
 export class PodRemoval {
   readonly #pod: string;
   readonly #claim: string;
-  readonly #mark: string;
+  readonly #node: NodeOfPod;
 
   /** Returns undefined outside the chart's pods. */
-  static of(environment: Readonly<Record<string, string | undefined>>): PodRemoval | undefined {
+  static of(
+    environment: Readonly<Record<string, string | undefined>>,
+    node: NodeOfPod = { index: 1, count: 1 },
+  ): PodRemoval | undefined {
     const { POD_NAME: pod, POD_VOLUME_CLAIM: claim } = environment;
-    return pod && claim ? new PodRemoval(pod, claim) : undefined;
+    return pod && claim ? new PodRemoval(pod, claim, node) : undefined;
   }
 
-  private constructor(pod: string, claim: string) {
+  private constructor(pod: string, claim: string, node: NodeOfPod) {
     this.#pod = pod;
     this.#claim = claim;
-    this.#mark = join(tmpdir(), `${claim}.removed`);
+    this.#node = node;
   }
 
   get isMarked(): boolean {
-    return existsSync(this.#mark);
+    return existsSync(this.#markOf(this.#node.index));
   }
 
   mark(): void {
-    writeFileSync(this.#mark, "");
+    writeFileSync(this.#markOf(this.#node.index), "");
+  }
+
+  #markOf(index: number): string {
+    return join(tmpdir(), `${this.#claim}.${index}.removed`);
+  }
+
+  #remedy(): string {
+    const marks = Array.from({ length: this.#node.count }, (_, at) => this.#markOf(at + 1));
+    if (!marks.every((mark) => existsSync(mark))) {
+      return "Other nodes of this pod may still hold replicas: drain and remove them too";
+    }
+    return (
+      `Scale down, or let the pod join anew: kubectl delete pvc ${this.#claim} --wait=false && ` +
+      `kubectl delete pod ${this.#pod}`
+    );
   }
 
   /** Logs the remedy until the process is told to stop. Resolves with the exit code. */
   async wait(logger: Logger, stopped: Promise<void>): Promise<0> {
-    const remind = () =>
-      logger.warn(
-        "The node on this volume was removed from the cluster, so this pod waits. Scale down, or " +
-          `let it join as a new node: kubectl delete pvc ${this.#claim} --wait=false && ` +
-          `kubectl delete pod ${this.#pod}`,
-        { code: "NODE_REMOVED" },
-      );
+    const text = "This node was removed from the cluster, and waits";
+    const remind = () => logger.warn(`${text}. ${this.#remedy()}`, { code: "NODE_REMOVED" });
     remind();
     const timer = setInterval(remind, REMINDER_MS);
     await stopped;

@@ -3,6 +3,8 @@
 # One node by default. For a cluster: replicaCount 3 (survives the loss of one node) or 5 with
 # replication 3 (survives two).
 replicaCount: 1
+# An upgrade lowers replicaCount only to this number. Set it once you have drained the other nodes.
+shrinkTo: 0
 
 # Copies that are durable before a record counts. A cluster takes it when it is created, and a single
 # node when the second joins. To change it later, use `stet config set --replication`.
@@ -37,6 +39,8 @@ tls:
   secretName: ""
   # The chart makes the secret `<name>-tls`, which is valid for ten years.
   generate: false
+  # Confirms an upgrade that takes both values away.
+  remove: false
 
 # A secret with the private key (Ed25519, PEM) with which nodes sign their requests to workers.
 requestIdentity:

@@ -17,8 +17,17 @@ function settingsOf(values: YamlMap) {
 const upgrade = (objects: Record<string, YamlMap> = {}) => ({ isUpgrade: true, objects });
 
 describe("the Job that creates the cluster", () => {
-  const permit = { "ConfigMap/stet-provision": { data: { job: "first" } } };
-  const stuck = { ...permit, "Job/first": { status: { active: 1 } } };
+  const made = (time: string) => ({ annotations: {}, creationTimestamp: `2026-01-31T${time}Z` });
+  const set = { metadata: made("10:00:00"), spec: { replicas: 1 } };
+  const claim = "PersistentVolumeClaim/storage-stet-0";
+  const stuck = (changes: Record<string, YamlMap> = {}) =>
+    upgrade({
+      "ConfigMap/stet-provision": { data: { job: "first" } },
+      "Job/first": { status: { active: 1 } },
+      "StatefulSet/stet": set,
+      [claim]: { metadata: made("10:01:00") },
+      ...changes,
+    });
 
   test.each<[string, boolean, ClusterState]>([
     ["an installation", true, {}],
@@ -28,24 +37,15 @@ describe("the Job that creates the cluster", () => {
       { objects: { "PersistentVolumeClaim/storage-stet-1": { spec: {} } } },
     ],
     ["an upgrade from 0.6.0", false, upgrade()],
-    ["an upgrade after a failed installation", true, upgrade(stuck)],
-    [
-      "an upgrade after its success",
-      false,
-      upgrade({ ...permit, "Job/first": { status: { succeeded: 1 } } }),
-    ],
-    ["an upgrade after it was deleted", false, upgrade(permit)],
+    ["an upgrade after a failed installation", true, stuck()],
+    ["an upgrade after its success", false, stuck({ "Job/first": { status: { succeeded: 1 } } })],
+    ["an upgrade after it was deleted", false, stuck({ "Job/first": {} })],
+    ["an upgrade without a volume", false, stuck({ [claim]: {} })],
+    ["an upgrade on a later volume", false, stuck({ [claim]: { metadata: made("10:01:01") } })],
     [
       "an upgrade of ready pods",
       false,
-      upgrade({
-        ...stuck,
-        "StatefulSet/stet": {
-          metadata: { annotations: {} },
-          spec: { replicas: 1 },
-          status: { readyReplicas: 1 },
-        },
-      }),
+      stuck({ "StatefulSet/stet": { ...set, status: { readyReplicas: 1 } } }),
     ],
   ])("in %s has a permit: %s", (_, expected, state) => {
     const chart = renderChart({}, "stet", state);
@@ -70,25 +70,35 @@ describe("the Job that creates the cluster", () => {
     expect(presets.map((each) => each["auto-provision"])).toEqual([true, false]);
   });
 
-  test("gives way to manualProvision, but not to a comment", () => {
+  test("gives way to manualProvision, but not to a comment or SSL_CERT_FILE", () => {
+    const env = [{ name: "SSL_CERT_FILE", value: "/ca.crt" }];
+    expect(containerOf(renderChart({ env }), "Job")).toBeDefined();
     expect(containerOf(renderChart({ manualProvision: true }), "Job")).toBeUndefined();
     expect(containerOf(renderChart({ config: "# auto-provision = true" }), "Job")).toBeDefined();
   });
 });
 
 describe("an upgrade", () => {
-  test("does not undo kubectl scale unless replicaCount has changed", () => {
-    const metadata = { annotations: { "stet/replica-count": "1" } };
-    const render = (replicaCount: number, replicas: number) => () =>
-      renderChart(
-        { replicaCount },
-        "stet",
-        upgrade({ "StatefulSet/stet": { metadata, spec: { replicas } } }),
-      );
+  const over = (replicas: number, annotations: YamlMap) => (values: YamlMap) => () => {
+    const set = { metadata: { annotations }, spec: { replicas } };
+    return renderChart(values, "stet", upgrade({ "StatefulSet/stet": set }));
+  };
 
-    expect(render(1, 3)).toThrow("Set replicaCount to 3");
-    expect(render(1, 1)).not.toThrow();
-    expect(render(3, 5)).not.toThrow();
+  test("shrinks the cluster only to shrinkTo", () => {
+    const render = over(5, {});
+
+    expect(render({ shrinkTo: 3 })).toThrow("--set replicaCount=5");
+    expect(render({ replicaCount: 4 })).toThrow("--set shrinkTo=4");
+    for (const replicaCount of [0, 3, 5])
+      expect(render({ replicaCount, shrinkTo: 3 })).not.toThrow();
+  });
+
+  test("turns TLS off only with tls.remove", () => {
+    const render = over(1, { "stet/tls-secret": "own" });
+
+    expect(render({})).toThrow("would turn TLS off");
+    expect(render({ tls: { secretName: "own" } })).not.toThrow();
+    expect(render({ tls: { remove: true } })).not.toThrow();
   });
 
   test.each<YamlMap>([{ "stet.toml": "good" }, { "stet.toml": "bad", abc: "good" }])(

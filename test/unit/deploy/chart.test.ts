@@ -260,12 +260,13 @@ describe("the chart's options", () => {
       selector: { matchLabels: { "app.kubernetes.io/instance": "stet" } },
     });
     expect(one.manifests.has("PodDisruptionBudget/stet")).toBe(true);
-    const podDisruptionBudget = { maxUnavailable: null, minAvailable: 2 };
+    const podDisruptionBudget = { minAvailable: 2 };
     const strict = [2, 3].map((replicaCount) => renderChart({ replicaCount, podDisruptionBudget }));
     expect(strict.map((each) => each.manifests.has("PodDisruptionBudget/stet"))).toEqual([
       false,
       true,
     ]);
+    expect(strict[1]?.files.get("disruption-budget.yaml")).not.toContain("maxUnavailable");
     const without = renderChart({ replicaCount: 3, podDisruptionBudget: null });
     expect(without.manifests.has("PodDisruptionBudget/stet")).toBe(false);
   });

@@ -68,7 +68,7 @@ the same authority can issue to a release of the same name elsewhere. */ -}}
 {{- end -}}
 
 {{- define "stet.hasOwnCertificate" -}}
-{{- if regexMatch "cert.file|join.token" (include "stet.ownSettings" .) }}true{{ end -}}
+{{- if regexMatch "cert-file|join-token|(stet|restate)_(preset_)?(tls__cert_file|join_token)" (include "stet.ownSettings" .) }}true{{ end -}}
 {{- end -}}
 
 {{- /* Not empty if the user's settings say how the cluster forms, or shut the Job out. */ -}}

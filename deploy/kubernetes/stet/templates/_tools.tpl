@@ -91,6 +91,10 @@ spec:
           {{- .Files.Get "files/provision.sh" | nindent 10 }}
 {{- end -}}
 
+{{- define "stet.createdAt" -}}
+{{- toDate "2006-01-02T15:04:05Z07:00" .metadata.creationTimestamp | unixEpoch -}}
+{{- end -}}
+
 {{- /* The name of the Job that creates the cluster, or nothing if this revision must create none.
 An upgrade has one only to finish an installation that failed. A volume beyond replicaCount may hold
 a cluster, and has no pod to say so. The name follows the pod, since a Job cannot change. */ -}}
@@ -103,9 +107,14 @@ a cluster, and has no pod to say so. The name follows the pod, since a Job canno
 {{- $job := lookup "batch/v1" "Job" $namespace . -}}
 {{- $set := lookup "apps/v1" "StatefulSet" $namespace $name -}}
 {{- $isFormed := or (($job).status).succeeded (($set).status).readyReplicas -}}
-{{- $isNew = or $isNew (and $job (not $isFormed)) -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $namespace (printf "storage-%s-0" $name) -}}
+{{- /* A sidecar can keep a Job from ending, so the first pod must still have its first claim. */ -}}
+{{- if and $job $set $claim (not $isFormed) -}}
+{{- $latest := add (int (include "stet.createdAt" $set)) 60 -}}
+{{- $isNew = or $isNew (ge $latest (int (include "stet.createdAt" $claim))) -}}
 {{- end -}}
-{{- $next := printf "storage-%s-%s" $name (toString (int .Values.replicaCount)) -}}
+{{- end -}}
+{{- $next := printf "storage-%s-%s" $name (toString (max 1 (int .Values.replicaCount))) -}}
 {{- if and $isNew (not (lookup "v1" "PersistentVolumeClaim" $namespace $next)) -}}
 {{ $name | trunc 44 }}-provision-{{ include "stet.provisionPod" . | sha256sum | trunc 8 }}
 {{- end -}}

@@ -1,6 +1,9 @@
 {{- /* A budget that lets a pod go suits any size, and so is there after `kubectl scale`. */}}
 {{- $budget := default (dict) .Values.podDisruptionBudget }}
-{{- $suitsAnySize := and (gt (int ($budget).maxUnavailable) 0) (not ($budget).minAvailable) }}
+{{- if ($budget).minAvailable }}
+{{- $budget = omit $budget "maxUnavailable" }}
+{{- end }}
+{{- $suitsAnySize := gt (int ($budget).maxUnavailable) 0 }}
 {{- if and $budget (or $suitsAnySize (ge (int .Values.replicaCount) 3)) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -9,7 +12,7 @@ metadata:
   labels:
     {{- include "stet.labels" . | nindent 4 }}
 spec:
-  {{- toYaml .Values.podDisruptionBudget | nindent 2 }}
+  {{- toYaml $budget | nindent 2 }}
   selector:
     matchLabels:
       {{- include "stet.selectorLabels" . | nindent 6 }}

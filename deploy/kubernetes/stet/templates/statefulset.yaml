@@ -1,10 +1,15 @@
 {{- $name := include "stet.fullname" . }}
 {{- $tls := include "stet.tlsSecret" . }}
-{{- $count := int .Values.replicaCount }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $before := get (default (dict) .metadata.annotations) "stet/replica-count" }}
-{{- if and (eq $before (toString $count)) (gt (int .spec.replicas) $count) }}
-{{- fail (printf "The StatefulSet was scaled without Helm, and this upgrade would stop the added pods. Set replicaCount to %s" (toString .spec.replicas)) }}
+{{- $keep := printf "To keep the present values, use: helm upgrade %s <chart> --reset-then-reuse-values" $.Release.Name }}
+{{- $count := int $.Values.replicaCount }}
+{{- $live := int .spec.replicas }}
+{{- /* Null leaves the number to others, and 0 stops all pods together. */}}
+{{- if and $count (gt $live $count) (not (eq $count (int $.Values.shrinkTo))) }}
+{{- fail (printf "This upgrade would stop pods that may hold data. %s --set replicaCount=%s. To shrink, drain their nodes first, and add --set shrinkTo=%s" $keep (toString $live) (toString $count)) }}
+{{- end }}
+{{- if and (get (default (dict) .metadata.annotations) "stet/tls-secret") (not $tls) (not ($.Values.tls).remove) }}
+{{- fail (printf "This upgrade would turn TLS off. %s. To turn it off, add --set tls.remove=true" $keep) }}
 {{- end }}
 {{- end }}
 apiVersion: apps/v1
@@ -14,7 +19,7 @@ metadata:
   labels:
     {{- include "stet.labels" . | nindent 4 }}
   annotations:
-    stet/replica-count: {{ $count | quote }}
+    stet/tls-secret: {{ $tls | quote }}
 spec:
   replicas: {{ .Values.replicaCount }}
   serviceName: {{ $name }}-cluster
@@ -160,6 +165,10 @@ spec:
         - name: tmp
           emptyDir: {}
         {{- if .Values.config }}
+        # This volume is for extraVolumeMounts that name it.
+        - name: config
+          configMap:
+            name: {{ $name }}-config
         - name: stet-config
           projected:
             # The second source wins while it exists: it is the file of this pod's own revision.
