@@ -3,7 +3,8 @@
 # One node by default. For a cluster: replicaCount 3 (survives the loss of one node) or 5 with
 # replication 3 (survives two).
 replicaCount: 1
-# An upgrade lowers replicaCount only to this number. Set it once you have drained the other nodes.
+# If storage.retention.whenScaled is Delete, an upgrade lowers replicaCount only to this number.
+# Set it once you have drained the other nodes.
 shrinkTo: 0
 
 # Copies that are durable before a record counts. A cluster takes it when it is created, and a single

@@ -84,9 +84,11 @@ describe("an upgrade", () => {
     return renderChart(values, "stet", upgrade({ "StatefulSet/stet": set }));
   };
 
-  test("shrinks the cluster only to shrinkTo", () => {
-    const render = over(5, {});
+  test("that deletes volumes shrinks the cluster only to shrinkTo", () => {
+    const storage = { retention: { whenScaled: "Delete" } };
+    const render = (values: YamlMap) => over(5, {})({ storage, ...values });
 
+    expect(over(5, {})({ replicaCount: 3 })).not.toThrow();
     expect(render({ shrinkTo: 3 })).toThrow("--set replicaCount=5");
     expect(render({ replicaCount: 4 })).toThrow("--set shrinkTo=4");
     for (const replicaCount of [0, 3, 5])

@@ -4,9 +4,10 @@
 {{- $keep := printf "To keep the present values, use: helm upgrade %s <chart> --reset-then-reuse-values" $.Release.Name }}
 {{- $count := int $.Values.replicaCount }}
 {{- $live := int .spec.replicas }}
-{{- /* Null leaves the number to others, and 0 stops all pods together. */}}
-{{- if and $count (gt $live $count) (not (eq $count (int $.Values.shrinkTo))) }}
-{{- fail (printf "This upgrade would stop pods that may hold data. %s --set replicaCount=%s. To shrink, drain their nodes first, and add --set shrinkTo=%s" $keep (toString $live) (toString $count)) }}
+{{- $deletes := eq (toString ($.Values.storage.retention).whenScaled) "Delete" }}
+{{- /* Null leaves the number to others. A shrink that keeps the volumes can be undone. */}}
+{{- if and $deletes $count (gt $live $count) (not (eq $count (int $.Values.shrinkTo))) }}
+{{- fail (printf "This upgrade would delete volumes that may hold data. %s --set replicaCount=%s. To shrink, drain their nodes first, and add --set shrinkTo=%s" $keep (toString $live) (toString $count)) }}
 {{- end }}
 {{- if and (get (default (dict) .metadata.annotations) "stet/tls-secret") (not $tls) (not ($.Values.tls).remove) }}
 {{- fail (printf "This upgrade would turn TLS off. %s. To turn it off, add --set tls.remove=true" $keep) }}
