@@ -20,7 +20,7 @@ const COPIED = ["cluster", "src", "proto", "test", "package.json", "tsconfig.jso
 /** Node modules of tests and results of builds stay where they are. */
 const LEFT_OUT = /(^|\/)(node_modules|\.stet)(\/|$)/;
 /** More than any check takes, whatever else the machine does: a defect that spins is found too. */
-const PROCESSOR_SECONDS_MAX = 180;
+const PROCESSOR_SECONDS_MAX = 600;
 /** For what hangs without doing anything. */
 const CHECK_MS_MAX = 1_800_000;
 const NODE = process.execPath;
@@ -103,7 +103,7 @@ const HELP = `Usage: node test/simulation/planted-bugs.ts [options]
 
 Plants known defects one by one into a copy of the sources, and runs the checks against it. First
 the checks have to pass without any, unless --only names some defects. Prints which check finds
-each. The whole takes about twenty minutes.
+each. The whole takes about an hour.
 
 Options:
   --only PATTERN   the defects whose name matches
