@@ -186,10 +186,12 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
     source.replace(from, () => to),
   );
   const finders: string[] = [];
-  // The simulation that is closest to the defect comes first: it finds most within seconds.
+  // The simulation that is closest to the defect comes first: it finds most within seconds. Tests
+  // follow, since the other simulations take a quarter of an hour to find nothing.
   const closest = closestTo(defect);
-  const isClosest = (check: Check): number => Number(check.name === closest);
-  for (const check of checks.toSorted((left, right) => isClosest(right) - isClosest(left))) {
+  const rankOf = ({ name, command }: Check) =>
+    name === closest ? 0 : command.includes("--project") ? 1 : 2;
+  for (const check of checks.toSorted((left, right) => rankOf(left) - rankOf(right))) {
     const reason = await run(copy, check);
     if (reason === undefined) continue;
     finders.push(`${check.name}: ${reason}`);
