@@ -15,6 +15,8 @@ interface CreateOptions {
 }
 
 const PAUSE_MS = 250;
+/** The default name of a backup is its second. */
+const NEXT_NAME_MS = 1_000;
 /** Maximum time that status requests may keep failing, for example while leaders change. */
 const SILENCE_MS_MAX = 60_000;
 /** Error codes of permanent failures, which a retry cannot fix. */
@@ -24,6 +26,7 @@ const PERMANENT_ERRORS: ReadonlySet<string> = new Set([
 ]);
 
 const REMARKS = `
+It first waits for a backup that is running.
 The cluster keeps working meanwhile. Ctrl-C ends the waiting, not the backup.`;
 
 export function createBackupCommand(): Command {
@@ -33,9 +36,8 @@ export function createBackupCommand(): Command {
     .option("--no-wait", "end as soon as the backup has begun")
     .addHelpText("after", REMARKS);
   return withAction<CreateOptions>(command, async (run) => {
-    const { name: wanted, full: isFull, wait } = run.options;
-    const { name } = await callBackupService<BackupName>(run, "create", { name: wanted, isFull });
-    if (!wait) {
+    const { name } = await beginBackup(run);
+    if (!run.options.wait) {
       run.report(
         { name },
         `Backup "${name}" has begun; "stet cluster status" shows how far it is.`,
@@ -53,6 +55,21 @@ export function createBackupCommand(): Command {
     );
     return 0;
   });
+}
+
+/** An automatic backup may be running. It lacks the newest data, so this one follows it. */
+async function beginBackup(run: CommandRun<CreateOptions>): Promise<BackupName> {
+  const { name, full: isFull, wait } = run.options;
+  const create = () => callBackupService<BackupName>(run, "create", { name, isFull });
+  try {
+    return await create();
+  } catch (error) {
+    if (!wait || (error as OperatorError).code !== "BACKUP_CONFLICT") throw error;
+  }
+  const { running } = await run.cluster.call<BackupStatus>("backups.status");
+  if (running) await awaitBackup(run, running.name);
+  await run.environment.pause(NEXT_NAME_MS);
+  return await create();
 }
 
 async function awaitBackup(run: CommandRun, name: string): Promise<BackupSummary> {

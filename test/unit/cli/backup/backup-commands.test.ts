@@ -50,6 +50,22 @@ test("create waits through a change of leader until the backup is complete", asy
   expect(outcome.calls[0]?.request).toEqual({ name: "one", isFull: true });
 });
 
+test.each([
+  ["", 0, "create status status status create status"],
+  [" --no-wait", 1, "create"],
+])("create%s beside an automatic backup ends with %i", async (flag, code, actions) => {
+  const busy = { ...idle, running: { ...running, name: "automatic" } };
+  const ended = ["automatic", "one"].map((name) => ({ ...idle, last: { ...backup, name } }));
+  let tries = 0;
+  const create = () => (tries++ === 0 ? refuse("BACKUP_CONFLICT", "One runs") : { name: "one" });
+  const answers = { ...creating([busy, busy, ...ended]), "backups.create": create };
+
+  const { exitCode, calls } = await runCommand(`backup create${flag}`, { answers });
+
+  const asked = calls.map(({ service }) => service.replace("backups.", "")).join(" ");
+  expect([exitCode, asked]).toEqual([code, actions]);
+});
+
 test("create finds its backup behind a later one", async () => {
   const answers = creating([{ ...idle, last: { ...backup, name: "two" } }], [backup]);
 
