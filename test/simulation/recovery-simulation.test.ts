@@ -19,10 +19,10 @@ test("what is left of a partition works again, however often its recovery is int
   expect(interruptions).toBeGreaterThan(SEEDS.length);
 });
 
-test.each([120356485, 120356559])(
+test.each([1, 2])(
   "the other partitions are recovered when one has just moved to the lost machines (seed %i)",
   async (seed) => {
-    const { gone, recovered } = await new RecoverySimulation(seed).run();
+    const { gone, recovered } = await new RecoverySimulation(seed).runAfterMove();
 
     expect(gone).toBe(1);
     expect(recovered).toBeGreaterThan(0);

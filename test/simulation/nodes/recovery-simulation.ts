@@ -85,6 +85,35 @@ export class RecoverySimulation {
     this.#move();
     await this.#world.runFor(this.#random.between(0, MOVE_MS));
     this.#lose(machines === 3 ? 2 : this.#random.between(2, 3));
+    return await this.#recoverAll();
+  }
+
+  /** Loses the only machine of partition 0 just after its move there, and another's majority. */
+  async runAfterMove(): Promise<RecoveryReport> {
+    await this.#cluster.start(5);
+    await this.#settled(5);
+    const all = this.#living;
+    const place = (partitionId: number, servers: readonly SimServer[]) => {
+      const nodes = servers.map(({ nodeId }) => nodeId);
+      const asked = this.#ask("partitions.placement", { partitionId, nodes, isFrozen: true });
+      return this.#world.settle(asked, START_MS);
+    };
+    await this.#world.runFor(10 * MOVE_MS);
+    await place(0, all.slice(0, 3));
+    await place(1, all.slice(2));
+    await this.#world.runFor(10 * MOVE_MS);
+    await place(0, all.slice(4));
+    const hasMoved = ({ cluster }: SimServer) => {
+      const { replicas = [], leaving = [] } = cluster?.table.find(0) ?? {};
+      return replicas.length + leaving.length === 1;
+    };
+    await this.#world.runUntil(() => this.#living.some(hasMoved), RECOVER_MS, "a move");
+    for (const server of all.slice(3)) this.#lost.add(server);
+    this.#lose(0);
+    return await this.#recoverAll();
+  }
+
+  async #recoverAll(): Promise<RecoveryReport> {
     if (!this.#isSomethingLeft()) return this.#report(0);
     await this.#world.runFor(NOTICE_MS);
     if (!isMetadataLed(this.#cluster.servers)) await this.#recoverMetadata();
