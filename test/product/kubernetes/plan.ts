@@ -5,7 +5,7 @@ export const SUMMARIES = {
   scale: "the default chart grows to 3 and 5 pods, shrinks to 3, and grows again",
   restarts: "a deleted pod and a rolling restart fail no call and fire no alert",
   rollouts: "a bad setting and its rollback; rollouts while one pod is down, or all are",
-  upgrade: "helm upgrade from the last release, with the same values and volumes",
+  upgrade: "helm upgrade from the last release, and TLS for that cluster",
   guide: "docs/kubernetes.md as printed: TLS, a worker, lost volumes and a restore",
   compose: "the Compose file with the Dockerfile's image, in Docker",
 } as const;
