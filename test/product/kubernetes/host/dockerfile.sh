@@ -6,7 +6,9 @@ checkout=$1 debian=$2 work=$3 archive=$4
 # Buildah keeps a cache in /var/lib, whatever its root is.
 mount -t tmpfs tmpfs /var/lib
 export TMPDIR=$work
-buildah() { command buildah --root "$work/root" --runroot "$work/run" --storage-driver overlay "$@"; }
+buildah() {
+  command buildah --root "$work/root" --runroot "$work/run" --storage-driver overlay "$@"
+}
 
 base=$(buildah from scratch)
 buildah add "$base" "$debian" /
