@@ -59,7 +59,8 @@ async function protect(site: Installation, ledger: Ledger, upgradeCommand: strin
     kubectl create secret generic own --type kubernetes.io/tls \
       --from-file ca.crt,tls.crt,tls.key >&2
     cat ca.crt`);
-  const token = await site.stet("access create shop --role caller");
+  const admin = await site.stet("access create admin --role admin");
+  const token = await site.stet(`access create shop --role caller --auth-token ${admin}`);
   await shell(`${upgradeCommand} --set tls.secretName=own,networkPolicy.enabled=true
     kubectl delete pod stet-{0,1,2}`);
   await site.untilReady(3);
