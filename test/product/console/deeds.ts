@@ -176,9 +176,9 @@ export const DEEDS: readonly Deed[] = [
         await page.goto(ui + path);
         await page.locator("main h1").first().waitFor();
         await page.context().setOffline(true);
-        await page.getByText("This node does not answer").waitFor();
+        await page.getByText("This node does not answer").first().waitFor();
         await page.context().setOffline(false);
-        await page.getByText("This node does not answer").waitFor({ state: "detached" });
+        await page.getByText("This node does not answer").first().waitFor({ state: "detached" });
       }
     },
   },
@@ -197,7 +197,7 @@ export const DEEDS: readonly Deed[] = [
       // As long as a question waits for a change where there is room.
       const start = Date.now();
       while (Date.now() < start + CROWDED_MS) {
-        const isLost = await page.getByText("This node does not answer").isVisible();
+        const isLost = await page.getByText("This node does not answer").first().isVisible();
         if (isLost) throw new Error("It says that the node does not answer");
         await sleep(500);
       }
