@@ -101,7 +101,7 @@ test("an operator decides between two clocks with --unsafe-trust-clock", async (
   expect(runsOf("tomorrow")).toEqual([]);
 });
 
-test("a lone node answers an operator on its node port, and opens no other", async () => {
+test("a lone node answers an operator on its node port, and refuses on its admin port", async () => {
   await losePower();
   cluster.startNode(1);
   const { admin, node } = nodeAt(1).process;
@@ -110,5 +110,5 @@ test("a lone node answers an operator on its node port, and opens no other", asy
 
   await expect.poll(() => stet("cluster", "health"), POLL).toContain("majority of clocks");
   expect(await stet("metadata", "status")).toContain("LOG-TERM");
-  await expect(fetch(`${admin}/health`)).rejects.toThrow();
+  expect((await fetch(`${admin}/health`)).headers.get("stet-error")).toBe("NODE_STARTING");
 });
