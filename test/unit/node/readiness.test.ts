@@ -109,3 +109,41 @@ test.each([
 
   expect(obstacleAfter("12345", 1)).toBe(text);
 });
+
+test.each([
+  ["follows its leader", { group: 5, leaderId: 2, confState: { voters: [1] } }],
+  ["reaches no majority", { group: 0, leaderId: 0, confState: { voters: [1, 8, 9] } }],
+])("a node that %s awaits a partition for which no peer reports a leader", async (_, group) => {
+  const call = async () => encodeJson({ replicas: [] });
+  const catchUp = async () => ({ partitionIds: [4, 5], replacedNodeIds: [] });
+  const nodes = [1, 8, 9].map((nodeId) => ({
+    nodeId,
+    nodeName: `${nodeId}`,
+    isAlive: nodeId === 1,
+  }));
+  const membership = { self: nodes[0], nodes: () => nodes };
+  const more = { catchUp, membership, calls: { register() {}, call }, groups: () => [group] };
+
+  const obstacleAfter = await start("", ["189"], {}, more, 60_000);
+
+  expect(obstacleAfter("12345", 0)).toBe(BEHIND);
+});
+
+test.each([
+  [[4, 5], "machine", undefined],
+  [[4, 5], "node", BEHIND],
+  [[], "nobody", "this node is catching up after its start"],
+])("behind in %j, beside a thread that says %s, a node gives: %s", async (ids, answer, text) => {
+  const thread = { machine: "a", isAlive: true, workerState: "active" };
+  const nodes = [1, 2].map((nodeId) => ({ ...thread, nodeId }));
+  const more = {
+    catchUp: async () => ({ partitionIds: ids, replacedNodeIds: [] }),
+    calls: { register() {}, call: async () => encodeJson(answer) },
+    membership: { self: nodes[0], nodes: () => nodes },
+    groups: () => [{ group: 5, leaderId: 2 }],
+  };
+
+  const obstacleAfter = await start("", [], {}, more, 1_000);
+
+  expect(obstacleAfter("", 0)).toBe(text);
+});

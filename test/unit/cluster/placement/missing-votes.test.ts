@@ -1,7 +1,8 @@
 // Method: node 3 of three, with one partition. Each replica has the id of its node.
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { newNodeRecord } from "../../../../cluster/membership/register-node.ts";
-import { findMissingVotes } from "../../../../cluster/placement/missing-votes.ts";
+import type { Replica } from "../../../../cluster/multiraft/replica.ts";
+import { CaughtUpReplicas, findMissingVotes } from "../../../../cluster/placement/missing-votes.ts";
 import { stub } from "../../stub.ts";
 
 const ROLES = ["worker", "log-server"];
@@ -72,4 +73,18 @@ test.each([
   [{ storageState: "gone" }, []],
 ])("beside the node %j, a node replaces %j", (fourth, nodeIds) => {
   expect(find({ fourth }).replacedNodeIds).toEqual(nodeIds);
+});
+
+test("a replica catches up once, after it has found a leader", async () => {
+  const readIndex = vi.fn().mockRejectedValueOnce(new Error("no leader"));
+  const confState = { voters: [1, 2, 3], votersOutgoing: [], learners: [], learnersNext: [] };
+  const replica = stub<Replica>({ replicaId: 3, readIndex, status: () => ({ confState }) });
+  const [replicas, states] = [new CaughtUpReplicas(), [] as boolean[]];
+
+  for (let round = 0; round < 3; round++) {
+    await replicas.catchUp(replica);
+    states.push(replicas.has(replica));
+  }
+
+  expect([states, readIndex.mock.calls.length]).toEqual([[false, true, true], 2]);
 });
