@@ -26,3 +26,10 @@ test("a busy node whose tick is late has not stalled", () => {
 
   for (nowMs of [900, 1_800, 2_700]) expect(watch.hasStalled()).toBe(false);
 });
+
+test("a node without peers has no successor to fear", () => {
+  let nowMs = 0;
+  const watch = new StallWatch({ nowMs: () => 0, monotonicMs: () => nowMs });
+
+  for (nowMs of [0, 9_000]) expect(watch.hasStalled()).toBe(false);
+});
