@@ -328,7 +328,11 @@ export class StoreRepair {
       const obstacle = await look().catch(errorMessage);
       if (signal.aborted) return;
       this.#mayLose = obstacle === undefined ? check.coveredGroups : undefined;
-      this.#reportDamage(this.#hasTurn ? "its repair waits for running steps" : obstacle);
+      this.#reportDamage(
+        this.#hasTurn
+          ? "its repair waits for running steps, and for the nodes that their results need"
+          : obstacle,
+      );
       pauseMs = obstacle === undefined ? CHECK_MS : Math.min(2 * pauseMs, CHECK_MS_MAX);
     }
   }

@@ -340,11 +340,12 @@ class StetNode {
 
   async #finishStepsForRepair(): Promise<void> {
     const { invoker } = this.#deployments;
+    const { clock } = this.#options.world;
+    const endMs = clock.monotonicMs() + REPAIR_WAIT_MS.steps;
     await invoker.windDown(REPAIR_WAIT_MS.steps);
     invoker.stopping.cutOffSteps();
-    await this.#stop?.awaitLastReports(
-      this.#options.world.clock.monotonicMs() + REPAIR_WAIT_MS.reports,
-    );
+    await this.#stop?.awaitMissingPeers(endMs);
+    await this.#stop?.awaitLastReports(clock.monotonicMs() + REPAIR_WAIT_MS.reports);
   }
 
   /** The peers cut their steps off at about the same time as this node, and then report that. */

@@ -67,6 +67,16 @@ export class StopCoordinator {
     }
   }
 
+  /** Resolves when no result of a step waits here while a peer is down, or at `endMs`. */
+  async awaitMissingPeers(endMs: number): Promise<void> {
+    const { host, world, cluster } = this.#parts;
+    const isWaiting = () =>
+      host.partitionIds.some((id) => host.processor(id)?.hasUnappliedReports) &&
+      cluster.membership.nodes().some((node) => !node.isAlive && node.storageState !== "gone");
+    while (this.phase === "running" && world.clock.monotonicMs() < endMs && isWaiting())
+      await sleep(world.scheduler, POLL_MS.peers);
+  }
+
   /** Resolves when no long step of a peer can still make calls to this node, or at `endMs`. */
   readonly serveUntil = (endMs: number): Promise<void> => {
     this.phase = "closing";
