@@ -1,4 +1,5 @@
 import { copyCountsOf } from "#base/replication-text";
+import { machineOf } from "../membership/machines.ts";
 import type { NodesDocument } from "../membership/nodes-document.ts";
 import { REGIONS_FORMAT, type Replication } from "../placement/replication.ts";
 
@@ -31,5 +32,5 @@ function countStoringMachines({ nodes }: NodesDocument): number {
     ({ roles, storageState }) =>
       storageState !== "gone" && roles.includes("worker") && roles.includes("log-server"),
   );
-  return new Set(storing.map(({ machine, nodeName }) => machine ?? nodeName)).size;
+  return new Set(storing.map(machineOf)).size;
 }
