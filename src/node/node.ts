@@ -346,6 +346,8 @@ class StetNode {
     invoker.stopping.cutOffSteps();
     await this.#stop?.awaitMissingPeers(endMs);
     await this.#stop?.awaitLastReports(clock.monotonicMs() + REPAIR_WAIT_MS.reports);
+    // A stop that has begun meanwhile ends cleanly, and leaves the repair to the next start.
+    await this.#closing?.catch(() => undefined);
   }
 
   /** The peers cut their steps off at about the same time as this node, and then report that. */
