@@ -237,15 +237,17 @@ describe("peers", () => {
 
   test("get the usual time from a node that did not run, once pings are prompt again", async () => {
     const settings = { ...QUICK, pingMs: 2 };
-    const first = await start({ nodeId: 1 }, { settings });
-    const second = await start({ nodeId: 2 }, { settings });
+    // The second node sends the first one's load back, which shows that a ping has been echoed.
+    let share = 0;
+    const heardBy = (node: TestNode | undefined) => node?.transport.peers()[0]?.busyShare ?? 0;
+    const first = await start({ nodeId: 1 }, { settings, busyShare: () => share });
+    const second = await start({ nodeId: 2 }, { settings, busyShare: () => heardBy(nodes[1]) });
     await meet(first, second);
 
     const thawedAtMs = clock.monotonicMs() + 60_000;
-    const countPings = ({ transport }: TestNode) => transport.peers()[0]?.raftBatchesSent ?? 0;
     for (time.heldAtMs = thawedAtMs; time.heldAtMs < thawedAtMs + 3_500; time.heldAtMs += 25) {
-      const before = countPings(second);
-      while (countPings(second) < before + 2) await new Promise((go) => setTimeout(go, 2));
+      share = 0.25 - share;
+      while (heardBy(first) !== share) await new Promise((go) => setTimeout(go, 2));
     }
 
     expect(await patienceOf(first, second)).toBeLessThan(LONG_PATIENCE_MS);
