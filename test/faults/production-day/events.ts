@@ -134,6 +134,19 @@ export const EVENTS: readonly DayEvent[] = [
     },
   },
   {
+    // As in the upgrade of a node pool, only readiness says when the next host may go.
+    name: "replaced-hosts",
+    isPlanned: true,
+    async strike({ site, expect }) {
+      expect({ effects: anyOf(downOf("[\\w-]+")) });
+      const replace = async (): Promise<void> => {
+        for (const node of site.cluster.nodes) await site.replaceHost(node);
+      };
+      const replaced = replace();
+      return { summary: "the nodes lose their disks, one after the other", repair: () => replaced };
+    },
+  },
+  {
     name: "pinned-leaders",
     isPlanned: true,
     async strike({ site }) {

@@ -22,9 +22,11 @@ import { Site } from "./site.ts";
 import { STOPS } from "./stops.ts";
 import { draftContract, signContract } from "./users.ts";
 
-/** These come first. Their bounds are fixed, and a repair reads a store that grows all day. */
-const DAMAGE = HALF_BROKEN.filter(({ name }) => ["flipped-bit", "failing-reads"].includes(name));
-const ALL = [...new Set([...DAMAGE, ...EVENTS, ...FLEET_EVENTS, ...HALF_BROKEN])];
+/** These come first. Their bounds are fixed, and they read or copy a store that grows all day. */
+const FIRST = [...HALF_BROKEN, ...EVENTS].filter(({ name }) =>
+  ["flipped-bit", "failing-reads", "replaced-hosts"].includes(name),
+);
+const ALL = [...new Set([...FIRST, ...EVENTS, ...FLEET_EVENTS, ...HALF_BROKEN])];
 const NAMES = [...ALL, ...STOPS].map(({ name }) => name);
 const namesOf = (events: readonly { name: string }[]): string =>
   events.map(({ name }) => name).join(", ");

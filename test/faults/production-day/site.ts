@@ -1,6 +1,7 @@
 /** Everything that runs during the day, and the things that an event can do to it. */
 import { execFile } from "node:child_process";
 import { mkdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -209,6 +210,16 @@ export class Site {
     await this.#stopNode(node);
     this.cluster.startNode(node.index);
     await this.whenSettled();
+  }
+
+  /** Stops a node and starts it with an empty disk. Resolves as soon as its probes pass. */
+  async replaceHost(node: ClusterNode): Promise<void> {
+    const isReady = () => this.#readiness.some((each) => each.node === node && each.isReady);
+    await this.#stopNode(node);
+    await until(() => isReady() && `${node.name} is still ready`);
+    await rm(node.process.dataFolder, { recursive: true });
+    this.cluster.startNode(node.index);
+    await until(() => !isReady() && `${node.name} is not ready`);
   }
 
   /** Starts one more node. The returned function removes it as the manual says. */
