@@ -3,9 +3,6 @@
 # One node by default. For a cluster: replicaCount 3 (survives the loss of one node) or 5 with
 # replication 3 (survives two).
 replicaCount: 1
-# If storage.retention.whenScaled is Delete, an upgrade lowers replicaCount only to this number.
-# Set it once you have drained the other nodes.
-shrinkTo: 0
 
 # Copies that are durable before a record counts. A cluster takes it when it is created, and a single
 # node when the second joins. To change it later, use `stet config set --replication`.
@@ -92,7 +89,7 @@ storage:
   size: 64Gi
   storageClassName: ""
   accessModes: [ReadWriteOnce]
-  # Volumes outlive pods and releases unless this says Delete.
+  # Volumes outlive pods and releases unless this says Delete, which Kubernetes does without a check.
   retention:
     whenDeleted: Retain
     whenScaled: Retain

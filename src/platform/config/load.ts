@@ -16,7 +16,12 @@ import type { LeafKeyPredicate, Setting } from "./layers.ts";
 import { readEnvironmentLayer, readFileLayer, readFlagLayer } from "./layers.ts";
 import { CLOUD_METADATA_ADDRESSES } from "./metadata-addresses.ts";
 import { type ConfigurationContext, findTlsProblems } from "./own-certificate.ts";
-import { type FormerPresetPrecedence, PRESET_PREFIX, withPresets } from "./presets.ts";
+import {
+  type FormerPresetPrecedence,
+  PRESET_PREFIX,
+  withPodPresets,
+  withPresets,
+} from "./presets.ts";
 import { isProxyForOtherPrograms } from "./proxy-leaf.ts";
 import { noticesOfUnsentHeaders } from "./request-headers.ts";
 import type { FileValues } from "./schema.ts";
@@ -81,7 +86,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const { environment, formerRank } = sources;
   const path = findFile(sources);
   const isLeaf: LeafKeyPredicate = (key) => findKnownKey(key) !== undefined || isTableKey(key);
-  const presets = readEnvironmentLayer(environment, isLeaf, [PRESET_PREFIX]);
+  const presets = readEnvironmentLayer(withPodPresets(environment), isLeaf, [PRESET_PREFIX]);
   const variables = readEnvironmentLayer(environment, isLeaf);
   const flags = readFlagLayer(sources.flags ?? {});
   const elsewhere = [...presets, ...variables, ...flags];

@@ -19,6 +19,17 @@ export type FormerPresetPrecedence = "below-own-variables" | "below-flags";
  */
 const HIDES: ReadonlyMap<string, string> = new Map([["advertised-address", "advertised-host"]]);
 
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * Lets only the Helm chart's first pod create a cluster. The chart cannot say that itself, since
+ * all pods of a StatefulSet share their variables, also those that `kubectl scale` adds.
+ */
+export function withPodPresets(environment: Environment): Environment {
+  const isFurtherPod = environment["POD_VOLUME_CLAIM"]?.endsWith("-0") === false;
+  return isFurtherPod ? { ...environment, STET_PRESET_AUTO_PROVISION: "false" } : environment;
+}
+
 /** Merges presets into the settings of the file and the environment. Later settings win. */
 export function withPresets(
   settings: readonly Setting[],

@@ -9,8 +9,8 @@ import {
 } from "#fixtures/deploy/chart";
 import { loadConfiguration } from "#platform/config/load";
 
-function settingsOf(values: YamlMap) {
-  const environment = variablesOf(containerOf(renderChart(values), "StatefulSet"));
+function settingsOf(values: YamlMap, pod = "stet-0") {
+  const environment = variablesOf(containerOf(renderChart(values), "StatefulSet"), pod);
   return loadConfiguration({ environment, hostName: "host", readFile: () => "" }).values;
 }
 
@@ -70,6 +70,15 @@ describe("the Job that creates the cluster", () => {
     expect(presets.map((each) => each["auto-provision"])).toEqual([true, false]);
   });
 
+  test("gives way only to the first pod, and not to those that kubectl scale adds", () => {
+    const values = { extraArgs: ["--join-token", "any"] };
+    const pods = ["stet-0", "stet-1-0", "stet-1", "stet-10", "stet-0-2"];
+
+    const creators = pods.filter((pod) => settingsOf(values, pod)["auto-provision"] !== false);
+
+    expect(creators).toEqual(["stet-0", "stet-1-0"]);
+  });
+
   test("gives way to manualProvision, but not to a comment or SSL_CERT_FILE", () => {
     const env = [{ name: "SSL_CERT_FILE", value: "/ca.crt" }];
     expect(containerOf(renderChart({ env }), "Job")).toBeDefined();
@@ -84,15 +93,10 @@ describe("an upgrade", () => {
     return renderChart(values, "stet", upgrade({ "StatefulSet/stet": set }));
   };
 
-  test("that deletes volumes shrinks the cluster only to shrinkTo", () => {
-    const storage = { retention: { whenScaled: "Delete" } };
-    const render = (values: YamlMap) => over(5, {})({ storage, ...values });
+  test.each(["Delete", "Retain"])("warns of whenScaled only if it deletes: %s", (whenScaled) => {
+    const { notes } = over(3, {})({ replicaCount: 3, storage: { retention: { whenScaled } } })();
 
-    expect(over(5, {})({ replicaCount: 3 })).not.toThrow();
-    expect(render({ shrinkTo: 3 })).toThrow("--set replicaCount=5");
-    expect(render({ replicaCount: 4 })).toThrow("--set shrinkTo=4");
-    for (const replicaCount of [0, 3, 5])
-      expect(render({ replicaCount, shrinkTo: 3 })).not.toThrow();
+    expect(notes.includes("each shrink deletes volumes")).toBe(whenScaled === "Delete");
   });
 
   test("turns TLS off only with tls.remove", () => {

@@ -147,3 +147,17 @@ test.each([
 
   expect(obstacleAfter("", 0)).toBe(text);
 });
+
+test("a node that is behind is ready once a thread says later that its machine is", async () => {
+  const nodes = [1, 2].map((nodeId) => ({ nodeId, machine: "a", workerState: "active" }));
+  const answers = ["node", "node", "machine"];
+  const more = {
+    catchUp: async () => ({ partitionIds: [4], replacedNodeIds: [3] }),
+    calls: { register() {}, call: async () => encodeJson(answers.shift() ?? "nobody") },
+    membership: { self: nodes[0], nodes: () => nodes },
+  };
+
+  const obstacleAfter = await start("", [], {}, more, 1_000);
+
+  expect([answers, obstacleAfter("", 0)]).toEqual([[], undefined]);
+});

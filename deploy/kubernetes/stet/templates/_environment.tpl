@@ -45,7 +45,7 @@
 {{- if include "stet.provisionsItself" . }}
 - name: STET_PRESET_AUTO_PROVISION
   value: "true"
-# Added pods join through this name. The user's certificate may lack that of the Service.
+# Added pods ignore that, and join through this name. The user's certificate may lack the Service's.
 - name: STET_PRESET_METADATA_CLIENT__ADDRESSES
   value: '["http://{{ if include "stet.hasOwnCertificate" . }}{{ $name }}-0.{{ end }}{{ $domain }}:5122"]'
 {{- else }}

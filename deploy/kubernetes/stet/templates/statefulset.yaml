@@ -2,13 +2,6 @@
 {{- $tls := include "stet.tlsSecret" . }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $keep := printf "To keep the present values, use: helm upgrade %s <chart> --reset-then-reuse-values" $.Release.Name }}
-{{- $count := int $.Values.replicaCount }}
-{{- $live := int .spec.replicas }}
-{{- $deletes := eq (toString ($.Values.storage.retention).whenScaled) "Delete" }}
-{{- /* Null leaves the number to others. A shrink that keeps the volumes can be undone. */}}
-{{- if and $deletes $count (gt $live $count) (not (eq $count (int $.Values.shrinkTo))) }}
-{{- fail (printf "This upgrade would delete volumes that may hold data. %s --set replicaCount=%s. To shrink, drain their nodes first, and add --set shrinkTo=%s" $keep (toString $live) (toString $count)) }}
-{{- end }}
 {{- if and (get (default (dict) .metadata.annotations) "stet/tls-secret") (not $tls) (not ($.Values.tls).remove) }}
 {{- fail (printf "This upgrade would turn TLS off. %s. To turn it off, add --set tls.remove=true" $keep) }}
 {{- end }}
