@@ -15,11 +15,13 @@ import { hosts } from "./scenarios/hosts.ts";
 import { restarts } from "./scenarios/restarts.ts";
 import { rollouts } from "./scenarios/rollouts.ts";
 import { scale } from "./scenarios/scale.ts";
+import { threads } from "./scenarios/threads.ts";
 import { upgrade } from "./scenarios/upgrade.ts";
 import { secondsSince } from "./until.ts";
 
 const SCENARIOS: Readonly<Record<ScenarioName, (plan: Plan) => Promise<void>>> = {
   hosts,
+  threads,
   scale,
   restarts,
   rollouts,

@@ -2,6 +2,7 @@ import type { Build } from "./host/builds.ts";
 
 export const SUMMARIES = {
   hosts: "each pod loses its volume as soon as the disruption budget allows",
+  threads: "the same with worker.threads, and an image digest",
   scale: "the default chart grows to 3 and 5 pods, shrinks to 3, and grows again",
   restarts: "a deleted pod and a rolling restart fail no call and fire no alert",
   rollouts: "a bad setting and its rollback; rollouts while one pod is down, or all are",

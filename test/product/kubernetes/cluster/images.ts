@@ -29,6 +29,16 @@ export async function importImages({ build, previous }: Plan): Promise<void> {
   await deriveImages(build.archive);
 }
 
+/** Gives Stet's image the name that a pull would, and resolves with its digest. */
+export async function nameByDigest(tag: string): Promise<string> {
+  const name = "docker.io/library/stet";
+  const row = await shell(`${CTR} list name==${name}:${tag}`);
+  const digest = /sha256:\w+/.exec(row)?.[0];
+  if (digest === undefined) throw new Error(`containerd lists no digest: ${row}`);
+  await shell(`${CTR} tag ${name}:${tag} ${name}@${digest}`);
+  return digest;
+}
+
 /** The other images are Stet's, with one more layer and another entry point. */
 async function deriveImages(archive: string): Promise<void> {
   writeConfig(`${WORKER_FOLDER}/src/app.ts`, 'await import("/app/worker.mjs");\nexport {};\n');
