@@ -1,11 +1,12 @@
 /** The events of the day. To add one, add an entry to `EVENTS`. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../crash/seeded-random.ts";
+import type { ClusterNode } from "../failover/cluster.ts";
 import { until } from "../harness.ts";
 import type { Bursts } from "./bursts.ts";
 import type { Client } from "./client.ts";
 import type { Diagnosis } from "./health.ts";
-import { insist, PARTITIONS, type Site, SPARED_AGE_MS } from "./site.ts";
+import { insist, namesOn, PARTITIONS, type Site, SPARED_AGE_MS } from "./site.ts";
 import { DEPLOYMENTS, NODE_HOSTS } from "./workers.ts";
 
 export interface Scene {
@@ -152,11 +153,14 @@ export const EVENTS: readonly DayEvent[] = [
     async strike({ site }) {
       const node = busiest(site, site.cluster.nodes);
       await site.involve(node);
-      const other = site.cluster.nodes.find((each) => each !== node)?.name ?? "";
+      const other = site.cluster.nodes[node.index === 0 ? 1 : 0] as ClusterNode;
       const ids = [...site.involved].map(String);
-      for (const id of ids) await site.operate(`partitions leadership pin ${id} --node ${other}`);
+      const pin = (id: string) => (name: string) =>
+        site.operate(`partitions leadership pin ${id} --node ${name}`);
+      // One node of the other machine has a replica, and the pin is refused for the rest.
+      for (const id of ids) await Promise.any(namesOn(other).map(pin(id)));
       return {
-        summary: `the partitions of ${node.name} are pinned to ${other}`,
+        summary: `the partitions of ${node.name} are pinned to ${other.name}`,
         repair: () => site.operate(`partitions leadership unpin ${ids.join(" ")}`),
       };
     },
@@ -169,8 +173,9 @@ export const EVENTS: readonly DayEvent[] = [
       await site.involve(node);
       // Afterwards, the partitions get their replicas back one after the other.
       expect({ effects: /not all replicas are there/ });
-      const drained = site.operate(`nodes drain ${node.name}`);
-      const repair = () => drained.then(() => site.operate(`nodes undrain ${node.name}`));
+      const names = namesOn(node).join(" ");
+      const drained = site.operate(`nodes drain ${names}`);
+      const repair = () => drained.then(() => site.operate(`nodes undrain ${names}`));
       return { summary: `${node.name} is drained`, repair };
     },
   },

@@ -115,7 +115,7 @@ const ofBadLink = (name: string): RegExp =>
     anyOf(downOf(name)),
     BEHIND,
     /pings were late|keeps breaking|talk through a third/,
-    new RegExp(`"${name}"\\): The audit log is unavailable`),
+    new RegExp(`"${name}(?:\\.\\d+)?"\\): The audit log is unavailable`),
   );
 
 export const HALF_BROKEN: readonly DayEvent[] = [

@@ -228,8 +228,7 @@ export class Site {
     const before = this.#readiness;
     this.#readiness = [...before, this.#probe(node)];
     const remove = async (): Promise<void> => {
-      // With worker.threads, the further nodes of the machine n4 are called n4.2, n4.3 and so on.
-      const names = nodePids(node.process).map((_, at) => node.name + (at > 0 ? `.${at + 1}` : ""));
+      const names = namesOn(node);
       await this.involve(node);
       await this.operate(`nodes drain ${names.join(" ")}`);
       await this.#stopNode(node);
@@ -399,4 +398,9 @@ async function startNodes(network: Network, options: SiteOptions) {
     isBreakable,
     startsUnready: true,
   });
+}
+
+/** With worker.threads, the further nodes of the machine n4 are called n4.2, n4.3 and so on. */
+export function namesOn({ name, process }: ClusterNode): string[] {
+  return nodePids(process).map((_, at) => (at > 0 ? `${name}.${at + 1}` : name));
 }
