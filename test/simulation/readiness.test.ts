@@ -45,6 +45,35 @@ describe("a node", () => {
     expect(await statuses(trial)).toEqual(expected);
   });
 
+  test("with a full disk is not ready until it has space again", async () => {
+    const trial = await AccountCluster.start(3);
+    const [full, other] = trial.servers;
+    full.log.faults.isFull = true;
+    for (let i = 0; i < 100 && full.cluster?.storageState === "ready"; i++)
+      await trial.callAll(other);
+
+    await trial.world.runFor(2_000);
+    expect(await statuses(trial)).toEqual([503, 200, 200]);
+    full.log.faults.isFull = false;
+    await trial.world.runFor(15_000);
+    expect(await statuses(trial)).toEqual([200, 200, 200]);
+  });
+
+  test.each([
+    [1, [503, 200, 200]],
+    [2, [200, 200, 200]],
+  ])("with a stopped replica is not ready while most have none: %i of 3", async (count, all) => {
+    const trial = await AccountCluster.start(3);
+    // The usual checks allow no failed replica.
+    trial.world.afterEvent = () => {};
+    for (const { host } of trial.servers.slice(0, count))
+      host?.processor(0)?.log.fail(new Error("A planted fault"));
+
+    await trial.world.runFor(3_000);
+
+    expect(await statuses(trial)).toEqual(all);
+  });
+
   test("stays ready while all disks and links are slow, and through short silences", async () => {
     const trial = await AccountCluster.start(3);
     const [first, ...others] = trial.servers;

@@ -22,7 +22,7 @@ const LEADERLESS_MS = 15_000;
 const LOG_INTERVAL_MS = 30_000;
 const CATCHING_UP = "this node is catching up after its start";
 const NEIGHBOUR_TIMEOUT_MS = 1_000;
-/** A machine serves without a node that gives no answer this long after the others' start. */
+/** A machine serves without a node that has never answered this long after the others' start. */
 const AWAY_MS = 30_000;
 
 /** Who has caught up since its start, as far as a node knows. */
@@ -48,6 +48,9 @@ export class Readiness implements Feature {
   #caughtUp: CaughtUp = "nobody";
   #cutOffChecks = 0;
   #reason = CATCHING_UP;
+  /** The other nodes of this machine that have answered. They count also while they are down. */
+  readonly #heard = new Set<number>();
+  #isBrokenAlone = false;
   /** Since when none of the groups that wait for this node has had a leader. */
   #leaderlessSinceMs: number | undefined;
 
@@ -79,12 +82,16 @@ export class Readiness implements Feature {
     // only a suspicion, which must not take the last nodes away from a balancer.
     if (unfitness?.cause === "link" && (!unfitness.isRecovering || areMostWell(this.#cluster)))
       return "this node's link to the others is bad";
-    return this.#caughtUp === "machine" ? undefined : this.#reason;
+    if (this.#caughtUp !== "machine") return this.#reason;
+    return this.#isBrokenAlone ? "this node's disk is full, or a replica has stopped" : undefined;
   }
 
-  /** Checks whether the node reaches a majority. The node calls it every second. */
+  /** Checks whether the node reaches a majority, and keeps up. The node calls it every second. */
   reportConditions(): void {
     this.#cutOffChecks = isCutOff(this.#cluster) ? this.#cutOffChecks + 1 : 0;
+    void isBrokenAlone(this.#cluster).then((verdict) => {
+      this.#isBrokenAlone = verdict;
+    });
   }
 
   close(): void {
@@ -146,7 +153,13 @@ export class Readiness implements Feature {
         .call({ nodeId, service: CAUGHT_UP_SERVICE }, encodeJson({}), {
           timeoutMs: NEIGHBOUR_TIMEOUT_MS,
         })
-        .then(decodeJson<CaughtUp>, () => (isAlive ? ("nobody" as const) : undefined)),
+        .then(
+          (answer) => {
+            this.#heard.add(nodeId);
+            return decodeJson<CaughtUp>(answer);
+          },
+          () => (isAlive || this.#heard.has(nodeId) ? ("nobody" as const) : undefined),
+        ),
     );
     return await Promise.all(answers);
   }
@@ -174,7 +187,7 @@ async function mayHaveLeader(cluster: Cluster, partitionIds: readonly number[]):
       (each) => partitionIds.includes(each.group - 1) && each.leaderId !== 0 && !each.isStopped,
     );
   if (isFollowing || isCutOff(cluster)) return true;
-  const living = cluster.membership.nodes().flatMap((node) => (node.isAlive ? [node.nodeId] : []));
+  const living = listLiving(cluster);
   const reports = await requestNodeReports(cluster.calls, living);
   if (reports.length < living.length) return true;
   return reports
@@ -185,13 +198,39 @@ async function mayHaveLeader(cluster: Cluster, partitionIds: readonly number[]):
     );
 }
 
-/** True if most machines are up and may lead. This node's own machine counts against that. */
-function areMostWell({ membership, fitness }: Cluster): boolean {
+function listLiving({ membership }: Cluster): number[] {
+  return membership.nodes().flatMap(({ nodeId, isAlive }) => (isAlive ? [nodeId] : []));
+}
+
+/**
+ * True if this node cannot follow its groups, while most machines can. A cause that all of them
+ * share, such as a record that stops every replica, must not take all nodes from a balancer.
+ */
+async function isBrokenAlone(cluster: Cluster): Promise<boolean> {
+  if (keepsUp({ storageState: cluster.storageState, replicas: cluster.groups() })) return false;
+  const well = (await requestNodeReports(cluster.calls, listLiving(cluster))).filter(keepsUp);
+  return areMostOthers(cluster, (nodeId) => well.some((report) => report.nodeId === nodeId));
+}
+
+function keepsUp(node: {
+  readonly storageState: string;
+  readonly replicas: readonly { readonly isStopped: boolean }[];
+}): boolean {
+  return node.storageState === "ready" && !node.replicas.some(({ isStopped }) => isStopped);
+}
+
+/** True if most machines are up and may lead. */
+function areMostWell(cluster: Cluster): boolean {
+  const unable = cluster.fitness
+    .peers()
+    .filter(({ vitals }) => vitals.unfitness || vitals.declines);
+  return areMostOthers(cluster, (nodeId) => !unable.some((peer) => peer.nodeId === nodeId));
+}
+
+/** True if all nodes of most machines are up and well. This node's machine counts against that. */
+function areMostOthers({ membership }: Cluster, isWell: (nodeId: number) => boolean): boolean {
   const nodes = membership.nodes().filter(({ storageState }) => storageState !== "gone");
-  const unable = fitness.peers().filter(({ vitals }) => vitals.unfitness || vitals.declines);
-  const unwell = nodes.filter(
-    ({ nodeId, isAlive }) => !isAlive || unable.some((peer) => peer.nodeId === nodeId),
-  );
+  const unwell = nodes.filter(({ nodeId, isAlive }) => !isAlive || !isWell(nodeId));
   const unwellCount = new Set([membership.self, ...unwell].map(machineOf)).size;
   return unwellCount < new Set(nodes.map(machineOf)).size / 2;
 }
@@ -203,7 +242,7 @@ function areMostWell({ membership, fitness }: Cluster): boolean {
 function isCutOff(cluster: Cluster): boolean {
   const nodes = cluster.membership.nodes();
   if (nodes.every(({ isAlive }) => isAlive)) return false;
-  const living = new Set(nodes.flatMap(({ nodeId, isAlive }) => (isAlive ? [nodeId] : [])));
+  const living = new Set(listLiving(cluster));
   const hasMajority = (nodeIds: readonly number[]) =>
     nodeIds.filter((nodeId) => living.has(nodeId)).length > nodeIds.length / 2;
   if (hasMajority(cluster.groups()[0]?.confState.voters ?? [])) return false;

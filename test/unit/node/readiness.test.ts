@@ -21,6 +21,7 @@ async function start(
   const cluster = {
     calls: { register() {} },
     fitness,
+    storageState: "ready",
     membership: { self: nodes[0], nodes: () => nodes },
     catchUp: async () => ({ partitionIds: [], replacedNodeIds: [] }),
     groups: () => [{ confState: { voters: [...voters].map(Number) } }],
@@ -160,4 +161,19 @@ test("a node that is behind is ready once a thread says later that its machine i
   const obstacleAfter = await start("", [], {}, more, 1_000);
 
   expect([answers, obstacleAfter("", 0)]).toEqual([[], undefined]);
+});
+
+test.each([
+  [[], undefined],
+  [["nobody"], "this node is catching up after its start"],
+])("beside a thread that is down after saying %j, a node gives: %s", async (said, text) => {
+  const nodes = [1, 2].map((nodeId) => ({ nodeId, machine: "a", workerState: "active" }));
+  const answers = [...said];
+  const call = async () => (answers.length > 0 ? encodeJson(answers.pop()) : Promise.reject());
+  const membership = { self: nodes[0], nodes: () => nodes };
+  const more = { membership, calls: { register() {}, call } };
+
+  const obstacleAfter = await start("", [], {}, more, 60_000);
+
+  expect(obstacleAfter("", 0)).toBe(text);
 });
