@@ -142,7 +142,8 @@ function noSurvivorError(partitionId: number, empty: readonly SurvivingReplica[]
   const nodes = empty.map(({ nodeId }) => `node ${nodeId}`).join(" and ");
   const text =
     empty.length === 0
-      ? `No replica of partition ${partitionId} answers${where}`
+      ? `No replica of partition ${partitionId} answers${where}. Start a node that has one, or ` +
+        "restore a backup if no copy is left"
       : `Partition ${partitionId} has only an empty replica on ${nodes}. Recover it from a node ` +
         "that has its data, or restore a backup";
   return new ClusterError("NODE_UNREACHABLE", text);

@@ -9,10 +9,10 @@ import { placementNodes } from "../placement/placement-model.ts";
 const EMPTY = { partitionId: 0, replicaId: 1, voters: [], votersOutgoing: [] };
 
 test.each([
-  [[], undefined, /^No replica of partition 0 answers$/],
+  [[], undefined, /^No replica of partition 0 answers\. .* restore a backup/],
   [[EMPTY], undefined, /^Partition 0 has only an empty replica on node 1\./],
   [[EMPTY], 1, /^Partition 0 has only an empty replica on node 1\./],
-  [[EMPTY], 2, /^No replica of partition 0 answers on node 2$/],
+  [[EMPTY], 2, /^No replica of partition 0 answers on node 2\. /],
 ])("an unsafe recovery without data says what is left (%#)", async (replicas, nodeId, text) => {
   const replication = { nodeCopies: 2, zoneCopies: 1 };
   const table = planInitialTable({ partitionCount: 1, nodes: placementNodes(3), replication });
