@@ -37,7 +37,7 @@ tls:
   secretName: ""
   # The chart makes the secret `<name>-tls`, which is valid for ten years.
   generate: false
-  # Confirms an upgrade that takes both values away.
+  # Confirms that existing volumes go on without both values.
   remove: false
 
 # A secret with the private key (Ed25519, PEM) with which nodes sign their requests to workers.

@@ -19,7 +19,7 @@ import { type ConfigurationContext, findTlsProblems } from "./own-certificate.ts
 import {
   type FormerPresetPrecedence,
   PRESET_PREFIX,
-  withPodPresets,
+  settingsOfPod,
   withPresets,
 } from "./presets.ts";
 import { isProxyForOtherPrograms } from "./proxy-leaf.ts";
@@ -86,7 +86,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const { environment, formerRank } = sources;
   const path = findFile(sources);
   const isLeaf: LeafKeyPredicate = (key) => findKnownKey(key) !== undefined || isTableKey(key);
-  const presets = readEnvironmentLayer(withPodPresets(environment), isLeaf, [PRESET_PREFIX]);
+  const presets = readEnvironmentLayer(environment, isLeaf, [PRESET_PREFIX]);
   const variables = readEnvironmentLayer(environment, isLeaf);
   const flags = readFlagLayer(sources.flags ?? {});
   const elsewhere = [...presets, ...variables, ...flags];
@@ -98,7 +98,8 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const layers = withPresets([...inFile, ...variables], { presets, flags, formerRank });
   const { kept, omitted } = omit(layers, sources);
 
-  const sorted = sortKeys([...readFlagLayer(sources.defaults ?? {}), ...kept, ...flags]);
+  const defaults = readFlagLayer(sources.defaults ?? {});
+  const sorted = sortKeys([...defaults, ...kept, ...flags, ...settingsOfPod(environment)]);
   const isRequired = isTrue(sorted.used.get("require-protection")?.value);
   const production = sources.production === true || isRequired;
   // Use zod's `jitless` mode, since compiling a parser would take longer than this single parse.

@@ -19,15 +19,15 @@ export type FormerPresetPrecedence = "below-own-variables" | "below-flags";
  */
 const HIDES: ReadonlyMap<string, string> = new Map([["advertised-address", "advertised-host"]]);
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 /**
- * Lets only the Helm chart's first pod create a cluster. The chart cannot say that itself, since
- * all pods of a StatefulSet share their variables, also those that `kubectl scale` adds.
+ * Lets only the Helm chart's first pod create a cluster. Neither the chart nor its user can say
+ * that, since all pods share their settings, also those that `kubectl scale` adds.
  */
-export function withPodPresets(environment: Environment): Environment {
-  const isFurtherPod = environment["POD_VOLUME_CLAIM"]?.endsWith("-0") === false;
-  return isFurtherPod ? { ...environment, STET_PRESET_AUTO_PROVISION: "false" } : environment;
+export function settingsOfPod({
+  POD_VOLUME_CLAIM: claim,
+}: Readonly<Record<string, string | undefined>>): Setting[] {
+  if (!claim || claim.endsWith("-0")) return [];
+  return [{ key: "auto-provision", value: false, origin: "the chart", mayBeForeign: false }];
 }
 
 /** Merges presets into the settings of the file and the environment. Later settings win. */

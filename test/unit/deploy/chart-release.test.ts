@@ -14,6 +14,9 @@ function settingsOf(values: YamlMap, pod = "stet-0") {
   return loadConfiguration({ environment, hostName: "host", readFile: () => "" }).values;
 }
 
+const claims = (...names: string[]) => ({
+  "PersistentVolumeClaim/": { items: names.map((name) => ({ metadata: { name } })) },
+});
 const upgrade = (objects: Record<string, YamlMap> = {}) => ({ isUpgrade: true, objects });
 
 describe("the Job that creates the cluster", () => {
@@ -31,11 +34,9 @@ describe("the Job that creates the cluster", () => {
 
   test.each<[string, boolean, ClusterState]>([
     ["an installation", true, {}],
-    [
-      "an installation beside a further volume",
-      false,
-      { objects: { "PersistentVolumeClaim/storage-stet-1": { spec: {} } } },
-    ],
+    ["an installation beside the next volume", false, { objects: claims("storage-stet-1") }],
+    ["one beside a later volume", false, { objects: claims("storage-stet-12", "storage-stet-0") }],
+    ["one beside others", true, { objects: claims("storage-stet-0", "storage-stet-2-1", "db") }],
     ["an upgrade from 0.6.0", false, upgrade()],
     ["an upgrade after a failed installation", true, stuck()],
     ["an upgrade after its success", false, stuck({ "Job/first": { status: { succeeded: 1 } } })],
@@ -63,15 +64,19 @@ describe("the Job that creates the cluster", () => {
     { config: '[tls]\ncert-file = "node.crt"' },
     { env: [{ name: "RESTATE_METADATA_CLIENT__ADDRESSES", value: '["http://other:5122"]' }] },
     { extraArgs: ["--join-token", "any"] },
-  ])("gives way to %j, with the presets of 0.6.0", (values) => {
+  ])("gives way to %j", (values) => {
     const presets = [1, 3].map((replicaCount) => settingsOf({ ...values, replicaCount }));
 
     expect(containerOf(renderChart(values), "Job")).toBeUndefined();
     expect(presets.map((each) => each["auto-provision"])).toEqual([true, false]);
+    expect(presets[0]?.["default-replication"]).toMatchObject({ nodeCopies: 2 });
   });
 
-  test("gives way only to the first pod, and not to those that kubectl scale adds", () => {
-    const values = { extraArgs: ["--join-token", "any"] };
+  test.each<YamlMap>([
+    { extraArgs: ["--join-token", "any"] },
+    { env: [{ name: "STET_AUTO_PROVISION", value: "true" }] },
+    { env: [{ name: "RESTATE_ALLOW_BOOTSTRAP", value: "true" }] },
+  ])("gives way only to the first pod, and not to those that kubectl scale adds: %j", (values) => {
     const pods = ["stet-0", "stet-1-0", "stet-1", "stet-10", "stet-0-2"];
 
     const creators = pods.filter((pod) => settingsOf(values, pod)["auto-provision"] !== false);
@@ -142,6 +147,20 @@ describe("an upgrade", () => {
 
     expect(chart.manifests).toEqual(renderChart().manifests);
   });
+});
+
+test("an installation needs TLS if it finds the volumes of a protected cluster", () => {
+  const after =
+    (first: YamlMap, ...names: string[]) =>
+    () => {
+      const key = "ConfigMap/stet-provision";
+      const permit = renderChart(first).manifests.get(key) ?? {};
+      return renderChart({}, "stet", { objects: { ...claims(...names), [key]: permit } });
+    };
+
+  expect(after({ tls: { secretName: "own" } }, "storage-stet-0")).toThrow("would turn TLS off");
+  expect(after({ tls: { secretName: "own" } })).not.toThrow();
+  expect(after({}, "storage-stet-0")).not.toThrow();
 });
 
 test("probes, the monitor and the notes follow tls", () => {

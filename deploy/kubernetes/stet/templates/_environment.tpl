@@ -42,6 +42,8 @@
 - name: STET_PRESET_METRICS_REQUIRE_TOKEN
   value: "true"
 {{- end }}
+- name: STET_PRESET_DEFAULT_REPLICATION
+  value: {{ .Values.replication | quote }}
 {{- if include "stet.provisionsItself" . }}
 - name: STET_PRESET_AUTO_PROVISION
   value: "true"
@@ -51,8 +53,6 @@
 {{- else }}
 - name: STET_PRESET_AUTO_PROVISION
   value: "false"
-- name: STET_PRESET_DEFAULT_REPLICATION
-  value: {{ .Values.replication | quote }}
 - name: STET_PRESET_METADATA_CLIENT__ADDRESSES
   value: {{ include "stet.seeds" . | squote }}
 {{- end }}

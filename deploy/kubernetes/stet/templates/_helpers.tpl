@@ -73,7 +73,7 @@ the same authority can issue to a release of the same name elsewhere. */ -}}
 
 {{- /* Not empty if the user's settings say how the cluster forms, or shut the Job out. */ -}}
 {{- define "stet.hasOwnForming" -}}
-{{- $pattern := "auto.provision|metadata.(store.)?client[^\\[]*address" -}}
+{{- $pattern := "auto.provision|allow.bootstrap|metadata.(store.)?client[^\\[]*address" -}}
 {{- if regexMatch $pattern (include "stet.ownSettings" .) }}true{{ end -}}
 {{- include "stet.hasOwnCertificate" . -}}
 {{- end -}}
@@ -83,6 +83,18 @@ the same authority can issue to a release of the same name elsewhere. */ -}}
 {{- if not (or .Values.manualProvision (gt (int .Values.replicaCount) 1)) -}}
 {{- include "stet.hasOwnForming" . -}}
 {{- end -}}
+{{- end -}}
+
+{{- /* The number of pods that it takes to mount all existing volumes of this release. */ -}}
+{{- define "stet.claimCount" -}}
+{{- $count := 0 -}}
+{{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items -}}
+{{- $ordinal := regexFind "\\d+$" .metadata.name -}}
+{{- if eq .metadata.name (printf "storage-%s-%s" (include "stet.fullname" $) $ordinal) -}}
+{{- $count = max $count (add (int $ordinal) 1) -}}
+{{- end -}}
+{{- end -}}
+{{- $count -}}
 {{- end -}}
 
 {{- /* The first three nodes: through any of them a new one finds the cluster. Always three, so that

@@ -114,8 +114,7 @@ a cluster, and has no pod to say so. The name follows the pod, since a Job canno
 {{- $isNew = or $isNew (ge $latest (int (include "stet.createdAt" $claim))) -}}
 {{- end -}}
 {{- end -}}
-{{- $next := printf "storage-%s-%s" $name (toString (max 1 (int .Values.replicaCount))) -}}
-{{- if and $isNew (not (lookup "v1" "PersistentVolumeClaim" $namespace $next)) -}}
+{{- if and $isNew (ge (max 1 (int .Values.replicaCount)) (include "stet.claimCount" . | int)) -}}
 {{ $name | trunc 44 }}-provision-{{ include "stet.provisionPod" . | sha256sum | trunc 8 }}
 {{- end -}}
 {{- end -}}

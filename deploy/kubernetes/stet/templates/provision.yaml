@@ -10,6 +10,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-install,pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation
+    stet/tls-secret: {{ include "stet.tlsSecret" . | quote }}
 data:
   job: {{ $job | quote }}
 {{- if $job }}

@@ -1,10 +1,12 @@
 {{- $name := include "stet.fullname" . }}
 {{- $tls := include "stet.tlsSecret" . }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
-{{- $keep := printf "To keep the present values, use: helm upgrade %s <chart> --reset-then-reuse-values" $.Release.Name }}
-{{- if and (get (default (dict) .metadata.annotations) "stet/tls-secret") (not $tls) (not ($.Values.tls).remove) }}
-{{- fail (printf "This upgrade would turn TLS off. %s. To turn it off, add --set tls.remove=true" $keep) }}
+{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- /* After `helm uninstall`, the permit of the Job tells how the volumes were protected. */}}
+{{- if and (not $before) (include "stet.claimCount" . | int) }}
+{{- $before = lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-provision" $name) }}
 {{- end }}
+{{- if and (get (default (dict) (($before).metadata).annotations) "stet/tls-secret") (not $tls) (not (.Values.tls).remove) }}
+{{- fail "These values would turn TLS off for existing data. Set tls as before, which helm upgrade does with --reset-then-reuse-values. To turn it off, add --set tls.remove=true" }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

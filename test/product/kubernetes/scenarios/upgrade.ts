@@ -43,6 +43,8 @@ async function upgradeThree(previous: Build, chart: string): Promise<void> {
   await assert.rejects(shell(command), /would turn TLS off/);
   assert.equal(await listVolumes(), volumes);
   site.assertNoCrash();
+  await shell("helm uninstall stet --wait");
+  await assert.rejects(shell(`helm install stet ${chart}`), /would turn TLS off/);
 }
 
 /** Follows the reference, with a secret of the form that cert-manager makes. */
