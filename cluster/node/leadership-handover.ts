@@ -145,10 +145,10 @@ export class LeadershipHandover {
 
   /** Returns the live voters on other nodes, if this replica leads. */
   #candidatesOf(replica: Replica): readonly Candidate[] {
-    const { membership, transport, fitness } = this.#parts;
+    const { membership, transport } = this.#parts;
     const self = membership.self.nodeId;
-    // An unfit node may have won an election, and never apply enough to act as the leader.
-    const leads = replica.isLeader || (fitness.unfitness && replica.leaderNode === self);
+    // An unfit or full node may have won an election, and never apply enough to act as the leader.
+    const leads = replica.isLeader || (this.#isUnable() && replica.leaderNode === self);
     if (!leads || replica.isStopped) return [];
     const { confState, progress } = replica.status();
     return progress.flatMap(({ id, match }) => {

@@ -13,6 +13,7 @@ interface Situation {
   readonly replica?: object;
   readonly status?: object;
   readonly fitness?: object;
+  readonly isDiskFull?: boolean;
   readonly matches?: readonly number[];
   readonly machines?: string;
   readonly down?: number;
@@ -44,7 +45,7 @@ function start(given: Situation = {}) {
     return encodeJson({ nodeId, storageState: "ready", replicas: [], ...report });
   };
   const multiRaft = {
-    isDiskFull: false,
+    isDiskFull: given.isDiskFull ?? false,
     replicas: () => [replica, { isLeader: false, status: () => ({ role: "follower" }) }],
     send: (node: number, _: number, { type, to, term }: Message) =>
       sent.push(`${type} of term ${term} to ${to} on ${node}`),
@@ -112,6 +113,7 @@ test.each<[Situation, number | undefined]>([
   [{ replica: { isStopped: true } }, undefined],
   [{ replica: { isLeader: false, leaderNode: 1 } }, undefined],
   [{ replica: { isLeader: false, leaderNode: 1 }, fitness: UNFIT }, 2],
+  [{ replica: { isLeader: false, leaderNode: 1 }, isDiskFull: true }, 2],
   [{ replica: { isLeader: false, leaderNode: 3 }, fitness: UNFIT }, undefined],
 ])("with %j the successor is %s", async (given, node) => {
   const { world, drain, transfers } = start(given);
