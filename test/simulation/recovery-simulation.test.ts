@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { RecoverySimulation } from "./nodes/recovery-simulation.ts";
 
 /** In seed 16, a replica is left that is about to join and has nothing yet. */
-const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 120356543];
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 120356543, 126759018];
 
 test("what is left of a partition works again, however often its recovery is interrupted", async () => {
   let [recovered, interruptions] = [0, 0];

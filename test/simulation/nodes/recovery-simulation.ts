@@ -235,6 +235,7 @@ export class RecoverySimulation {
       for (const server of this.#living) if (server.run === undefined) server.start();
       await this.#world.runFor(NOTICE_MS);
       const found = await this.#leaderless();
+      if (found === undefined) this.#trustClockIfAsked();
       for (const partition of found ?? []) {
         // An attempt to recover changes the table, and must not excuse its own failure.
         if (recovered.has(partition.partitionId)) continue;
@@ -268,6 +269,15 @@ export class RecoverySimulation {
         await this.#world.settle(asked).catch(() => undefined);
       }
     }
+  }
+
+  /** Survivors that restart together know no time if half of the machines are lost, and say so. */
+  #trustClockIfAsked(): void {
+    const asks = ({ problems }: SimServer) => problems.join().includes("--unsafe-trust-clock");
+    const [server] = this.#living;
+    if (this.#lost.size < this.#living.length || !this.#living.every(asks)) return;
+    server?.crash();
+    server?.start({ trustsClock: true });
   }
 
   /** Asks as the command does, which names all that may have a part of the log. */
