@@ -93,6 +93,13 @@ export class Installation implements AsyncDisposable {
     });
   }
 
+  /** kubectl can wait for ever if it deletes several pods whose successors have the same names. */
+  async deletePods(names: readonly string[]): Promise<void> {
+    const before = names.map((name) => this.pods.get(name));
+    await shell(`kubectl delete pod ${names.join(" ")} --wait=false`);
+    for (const pod of before) await this.untilReplaced(pod, () => true);
+  }
+
   /** Resolves with the first match in the log of the pod that now has this name. */
   untilLogged(name: string, pattern: RegExp): Promise<string> {
     return until(`${name} logs ${pattern}`, () => {

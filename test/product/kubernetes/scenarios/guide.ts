@@ -180,7 +180,8 @@ async function turnOnAlerts(site: Installation, reader: Reader): Promise<void> {
 async function loseAllVolumes(site: Installation): Promise<void> {
   note("losing all volumes");
   const old = site.pods.nodes();
-  await shell("kubectl delete pvc --all --wait=false; kubectl delete pod stet-{0,1,2} --now");
+  await shell("kubectl delete pvc --all --wait=false");
+  await shell("kubectl delete pod stet-{0,1,2} --now --wait=false");
   for (const pod of old) {
     await site.untilReplaced(pod, ({ isRunning }) => isRunning);
     await site.untilLogged(pod.name, /stet cluster provision/);

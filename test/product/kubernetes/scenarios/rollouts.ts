@@ -45,7 +45,7 @@ async function rollWhileNoneIsReady(site: Installation, values: string): Promise
   await site.untilLogged("stet-2", /stet cluster provision/);
   const left = before.flatMap(({ name, uid }) => (site.pods.get(name).uid === uid ? name : []));
   note(`  Kubernetes leaves the bad image in: ${left.join(", ")}`);
-  await shell(`kubectl delete pod ${left.join(" ")}`);
+  await site.deletePods(left);
   await site.untilWhole(3);
 }
 

@@ -61,8 +61,8 @@ async function protect(site: Installation, ledger: Ledger, upgradeCommand: strin
     cat ca.crt`);
   const admin = await site.stet("access create admin --role admin");
   const token = await site.stet(`access create shop --role caller --auth-token ${admin}`);
-  await shell(`${upgradeCommand} --set tls.secretName=own,networkPolicy.enabled=true
-    kubectl delete pod stet-{0,1,2}`);
+  await shell(`${upgradeCommand} --set tls.secretName=own,networkPolicy.enabled=true`);
+  await site.deletePods(["stet-0", "stet-1", "stet-2"]);
   await site.untilReady(3);
   const access = { ca, servername: "stet", token };
   ledger.ingress = { url: `https://${await site.addressOf("stet")}:8080`, access };
