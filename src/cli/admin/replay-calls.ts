@@ -1,6 +1,7 @@
 import {
   formatDependentCount,
   hasSkippedAllJournals,
+  REPLAY_NOTICE,
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
@@ -21,7 +22,7 @@ interface LocalReplayOptions {
   readonly services?: readonly string[] | undefined;
   readonly ids?: readonly string[] | undefined;
   readonly count: number;
-  readonly isUnfinished: boolean;
+  readonly withCompleted: boolean;
 }
 
 /** Request timeout for a replay. The node's own time limit for the check is shorter. */
@@ -36,7 +37,9 @@ export async function replayOnNode(
   body: Readonly<Record<string, unknown>>,
 ): Promise<ReplayReport> {
   const timeoutMs = Math.max(client.timeoutMs, REPLAY_MS_MAX);
-  const request = { method: "POST", body, timeoutMs } as const;
+  // Nodes up to 0.6.0 replay completed calls unless the request says otherwise.
+  const request = { method: "POST", body: { unfinished: true, ...body }, timeoutMs } as const;
+  note(REPLAY_NOTICE);
   const report = await client.call<ReplayReport>("/stet/replay", request);
   if (report.unstarted === undefined) note(OLD_NODE_DEPENDENTS_WARNING);
   return report;
@@ -47,7 +50,7 @@ export async function replayOnNode(
  */
 export async function replayLocally(
   { client, note }: Pick<CommandRun, "client" | "note">,
-  { deployment, usesHttp1, headers, services, ids, count, isUnfinished }: LocalReplayOptions,
+  { deployment, usesHttp1, headers, services, ids, count, withCompleted }: LocalReplayOptions,
 ): Promise<ReplayReport> {
   const { DeploymentStatusError, ReplayTarget, ReplayResponseError, replayCalls } = await import(
     "#runtime/replay-check/index"
@@ -66,12 +69,13 @@ export async function replayLocally(
   try {
     const offered = target.manifest.services.map(({ name }) => name);
     await requireServicesExist(client, services?.filter((name) => !offered.includes(name)) ?? []);
+    note(REPLAY_NOTICE);
     return await replayCalls({
       target,
       services,
       ids,
       count,
-      isUnfinished,
+      withCompleted,
       needs: (await readDeploymentDependents({ client, note }, ids))?.needs,
       replaces: await findDeploymentAt(client, deployment),
       ask: (...query) => client.rows(...query),
@@ -122,7 +126,7 @@ export function reportReplayOutcome(
   const { calls, failures, skipped, unstarted = 0, already_failing: old = 0 } = report;
   note(`${calls - failures - old} of ${calls} calls take the same steps`);
   if (unstarted > 0)
-    note(`${unstarted} of the calls are still to start, and need only their handler`);
+    note(`${unstarted} of the calls have no recorded step, and need only their handler`);
   if (old > 0) note(`${old} of the calls fail without this code, too, and do not count against it`);
   // A node of version 0.4.0 only counts the calls that it skips.
   if (skipped > 0 && report.skipped_calls === undefined)

@@ -14,6 +14,7 @@ import {
 interface ReplayOptions extends IdTokenFlags {
   readonly deployment: string;
   readonly replaces?: string;
+  readonly completed?: true;
   readonly unfinished?: true;
   readonly service?: readonly string[];
   readonly invocation?: readonly string[];
@@ -39,7 +40,8 @@ export function replayCommand(): Command {
       "URL or id of the deployment that the new code will replace in place; a node then checks, " +
         "with its signature and that deployment's settings",
     )
-    .option("--unfinished", "leave out completed calls")
+    .option("--completed", "also replay completed calls, whose code outside steps runs again")
+    .option("--unfinished", "leave out completed calls, also those that --invocation names")
     .option("--service <names...>", "only these; all of the deployment if left out")
     .option("--invocation <ids...>", "only these calls")
     .option("--sample <number>", "calls to replay: running ones first, then the latest", "1000")
@@ -53,8 +55,9 @@ export function replayCommand(): Command {
     .addHelpText(
       "after",
       "\nThe handlers get what was recorded and repeat their steps, without running any function" +
-        "\nin ctx.run and without calling anyone. Exits with 1 if one of them takes another step," +
-        "\nor if a queued or delayed call, a schedule or a subscription would lose its handler.",
+        "\nin ctx.run. Code outside steps does run, so a call without steps is never replayed." +
+        "\nExits with 1 if a handler takes another step, or if a queued or delayed call, a" +
+        "\nschedule or a subscription would lose its handler.",
     );
   return withAction<ReplayOptions>(withIdTokenFlags(command), replay);
 }
@@ -67,23 +70,18 @@ async function replay(run: CommandRun<ReplayOptions>): Promise<0 | 1> {
   const { deployment, service: services, invocation: ids, "useHttp1.1": http1 } = run.options;
   const usesHttp1 = http1 === true;
   const headers = readExtraHeaders(run.options.extraHeader);
-  const { unfinished } = run.options;
+  const { completed, unfinished = !completed && ids === undefined } = run.options;
+  if (completed && unfinished) throw usageError("Give either --completed or --unfinished");
   const replaces = await findReplaced(run);
   const target = nodeTargetOf(run.options, headers);
   const local = { deployment, services, ids, usesHttp1, headers, count };
   const choice = { services, invocations: ids, sample: count, replaces, unfinished };
   const report =
     target === undefined
-      ? await replayLocally(run, { ...local, isUnfinished: unfinished === true })
+      ? await replayLocally(run, { ...local, withCompleted: !unfinished })
       : await replayOnNode(run, { ...target, ...choice });
   run.report(report, () => describeReplay(run, report));
   const hasPassed = reportReplayOutcome(run, report);
-  if (!hasPassed && replaces !== undefined && unfinished === undefined) {
-    run.note(
-      "Completed calls count too, since others may get as far before you switch. To leave them " +
-        "out, add --unfinished",
-    );
-  }
   const { unknown_invocations: unknown } = report;
   if (unknown !== undefined) {
     throw notFound(
@@ -94,8 +92,8 @@ async function replay(run: CommandRun<ReplayOptions>): Promise<0 | 1> {
   const unchecked = report.has_more ? 0 : new Set(ids).size - report.calls - report.skipped;
   if (unchecked <= 0) return hasPassed ? 0 : 1;
   run.note(
-    `NOT checked: ${unchecked} of the named calls. A call is left out if it has ended and its ` +
-      "journal is gone, or if --service does not name its service",
+    `NOT checked: ${unchecked} of the named calls. A call is left out if it has ended and has ` +
+      "no step, journal or handler, or if --service does not name its service",
   );
   return 1;
 }

@@ -2,6 +2,7 @@
 
 import {
   formatDependentCount,
+  REPLAY_NOTICE,
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
@@ -82,6 +83,7 @@ export async function replayUnfinishedCalls(check: Check): Promise<void> {
     const report = (await response.json()) as ReplayReport;
     if (report.failures > 0) for (const line of describe(report)) warn(line);
     else if (report.calls > 0) print(describeSuccess(report));
+    if (report.calls > (report.unstarted ?? 0)) print(REPLAY_NOTICE);
   } catch {
     // Skip the check if the service is down again or the node is stopping. `stet dev` still prints
     // any calls that fail later.

@@ -98,7 +98,7 @@ export type ReplayCheckTarget =
     };
 
 /**
- * Replays unfinished invocations against some code, without side effects. It replays a sample,
+ * Replays unfinished invocations against some code, and runs no step. It replays a sample,
  * chosen from `invocations` if that is given.
  */
 export function runReplayCheck(

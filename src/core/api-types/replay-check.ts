@@ -114,6 +114,10 @@ export interface SkippedCalls {
   readonly message: string;
 }
 
+/** Every way to start a replay check shows this. */
+export const REPLAY_NOTICE =
+  "The check runs no step, but the code outside steps runs again for each call that it replays";
+
 /** The largest journal that a replay check reads. */
 export const REPLAYED_JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
 

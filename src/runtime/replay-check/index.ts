@@ -1,4 +1,4 @@
-/** Replays recorded calls against new code, without effects. */
+/** Replays recorded calls against new code. No step runs, but the code outside steps does. */
 export { describeReplayProblem } from "./describe-problem.ts";
 export type { RecordedCall } from "./recorded-call.ts";
 export {

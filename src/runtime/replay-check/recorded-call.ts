@@ -8,6 +8,7 @@ import {
   type SignalId,
   type Uint64Halves,
 } from "#core/model/index";
+import { decodeCommand } from "#core/service-protocol/index";
 
 /** The signals and completions that a call's handler last reported waiting for. */
 export interface AwaitedNotifications {
@@ -61,6 +62,18 @@ const GUARD: JournalEntry = {
  */
 export function replayStepsOf(entries: readonly JournalEntry[]): readonly JournalEntry[] {
   return entries.filter(({ type }) => !isNotificationType(type) && type !== COMMAND_TYPES.output);
+}
+
+/**
+ * A call without a step does all its work outside steps, so a replay would repeat that work. The
+ * send with which the libraries start a failed job's `onFailure` is no step of the job.
+ */
+export function hasRecordedStep({ target, entries }: RecordedCall): boolean {
+  const [, first] = replayStepsOf(entries);
+  if (first?.type !== COMMAND_TYPES.oneWayCall) return first !== undefined;
+  const send = decodeCommand(first.type, first.body);
+  const reporters = [`${target.handler}_onFailure`, `${target.handler}_on_failure`];
+  return send?.kind !== "one-way-call" || !reporters.includes(send.request.handler);
 }
 
 /**

@@ -31,8 +31,8 @@ export interface ReplayCallSelection {
   readonly onlyDeployment?: string | undefined;
   /** Selects only the calls with these ids. */
   readonly ids?: readonly string[] | undefined;
-  /** Excludes completed calls. */
-  readonly isUnfinished?: boolean;
+  /** Also selects completed calls, whose code outside steps then runs again. */
+  readonly withCompleted?: boolean;
 }
 
 interface OriginRow {
@@ -103,7 +103,7 @@ export async function findCallsToReplay(
     id === undefined ? "" : `AND pinned_deployment_id ${relation} ${sqlListOf([id])}`;
   const deploymentFilter =
     `${pinned("IS DISTINCT FROM", exceptDeployment)} ` + `${pinned("=", onlyDeployment)}`;
-  const unfinished = choice.isUnfinished === true ? "AND status <> 'completed'" : "";
+  const unfinished = choice.withCompleted === true ? "" : "AND status <> 'completed'";
   const named = ids === undefined ? "" : `AND id IN (${sqlListOf(ids)})`;
   const columns =
     "id, target_service_name, target_handler_name, target_service_key, target_service_ty, " +

@@ -6,7 +6,7 @@ import {
 import type { InvocationId } from "#core/model/index";
 import { describeReplayProblem, type ReplayFinding } from "./describe-problem.ts";
 import { failsOnOldCode, readOldCodeFailures } from "./old-failures.ts";
-import type { RecordedCall } from "./recorded-call.ts";
+import { hasRecordedStep, type RecordedCall } from "./recorded-call.ts";
 import {
   findCallsToReplay,
   findLibraryOrders,
@@ -192,6 +192,10 @@ async function replayOne(
   draft: ReplayReportBuilder,
 ): Promise<readonly Broken[]> {
   const recorded = { ...call, entries };
+  const hasStep = hasRecordedStep(recorded);
+  // A completed call needs no handler any more.
+  if (call.hasEnded && (!hasStep || target.findMissing(call.target) !== undefined)) return [];
+  if (!hasStep) draft.unstarted++;
   const verdict: ReplayVerdict = await target.replay(recorded).catch((cause: Error) => {
     const name = `${call.target.service}/${call.target.handler}`;
     throw new ReplayResponseError(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });

@@ -19,7 +19,12 @@ import {
   encodeReplay,
   fetchWholeResponse,
 } from "#runtime/invoker/index";
-import { journalWithGuardStep, type RecordedCall, rebuildInitialState } from "./recorded-call.ts";
+import {
+  hasRecordedStep,
+  journalWithGuardStep,
+  type RecordedCall,
+  rebuildInitialState,
+} from "./recorded-call.ts";
 import { type HandlerStopMessage, judgeReplay, type ReplayVerdict } from "./verdict.ts";
 
 /** Sends a POST request to a deployment, and resolves with the response whatever its status. */
@@ -119,7 +124,10 @@ export class ReplayTarget {
     return `${service} was a ${before}, and is a ${now} now`;
   }
 
-  /** Replays a call to the end of its journal, without running any function in `ctx.run`. */
+  /**
+   * Replays a call to the end of its journal, without running any function in `ctx.run`. A call
+   * without a step needs only its handler, and the deployment gets no request for it.
+   */
   async replay(call: RecordedCall): Promise<ReplayVerdict> {
     const refuse = (message: string): ReplayVerdict => ({ kind: "differs", step: 0, message });
     const missing = this.findMissing(call.target);
@@ -129,6 +137,7 @@ export class ReplayTarget {
     if (pinned !== undefined && call.hasEnded !== true && (pinned < min || pinned > max)) {
       return refuse(`The call uses protocol version ${pinned}; the new SDK has ${min} to ${max}`);
     }
+    if (!hasRecordedStep(call)) return { kind: "same" };
     const version =
       chooseProtocolVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
       chooseProtocolVersion({ min, max }, max);

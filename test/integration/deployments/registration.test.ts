@@ -180,7 +180,8 @@ describe("a private Cloud Run service", () => {
   /** Serves a service behind Cloud Run's check, and notes the paths that passed it. */
   async function servePrivately(name: string, invoker: string) {
     const greet = (context: Context) => context.run("greet", () => "hello");
-    const services = [service({ name, handlers: { greet } })];
+    const nap = (context: Context) => context.sleep({ days: 1 });
+    const services = [service({ name, handlers: { greet, nap } })];
     const handler = createEndpointHandler({ services, logger: () => undefined });
     const front = { uri: "", invoker, admitted: [] as string[] };
     front.uri = await serve((request, response) => {
@@ -203,6 +204,11 @@ describe("a private Cloud Run service", () => {
     expect(await command.whenEnded(), command.output).toBe(0);
     const calls = [1, 2, 3].map(() => post(`${node.ingress}/Private/greet`, {}));
     expect((await Promise.all(calls)).map(({ text }) => text)).toEqual(Array(3).fill('"hello"'));
+    await post(`${node.ingress}/Private/nap/send`, {});
+    const query = "SELECT id FROM sys_invocation WHERE target = 'Private/nap' AND journal_size > 1";
+    await expect
+      .poll(async () => (await post(`${node.admin}/query`, { query })).text)
+      .toContain("inv_");
     const updated = await fetch(`${node.admin}/deployments/${/dp_\w+/.exec(command.output)}`, {
       method: "PATCH",
       headers: { "content-type": "application/json" },
@@ -211,7 +217,7 @@ describe("a private Cloud Run service", () => {
 
     const GoogleIdToken = { audience: uri, impersonate_service_account: INVOKER_ACCOUNT };
     expect(await updated.json()).toMatchObject({ uri: `${uri}/v2`, auth: { GoogleIdToken } });
-    expect(admitted).toContain("/v2/invoke/Private/greet");
+    expect(admitted).toContain("/v2/invoke/Private/nap");
     expect(google.issued).toHaveLength(before + 1);
     expect(readFileSync(node.logFile, "utf8")).not.toContain(google.issued.at(-1)?.split(".")[2]);
   });

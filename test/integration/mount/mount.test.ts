@@ -44,7 +44,11 @@ const register = (url: string) =>
 /** The tests take turns, since a node runs only two checks at once. */
 function checkReplay(url: string) {
   const run = () =>
-    post(`${node.admin}/stet/replay`, { uri: `${url}/api/stet`, use_http_11: true });
+    post(`${node.admin}/stet/replay`, {
+      uri: `${url}/api/stet`,
+      use_http_11: true,
+      unfinished: false,
+    });
   lastCheck = lastCheck.then(run, run);
   return lastCheck;
 }

@@ -288,9 +288,8 @@ test("a journal that is too long is counted as skipped", async () => {
   const replayUpTo = (bytes: number) =>
     serve([jobs(work)], async (uri) => {
       const target = await ReplayTarget.open(uri, false);
-      return await replayCalls({ ask, target, count: 1, journalBytesMax: bytes }).finally(
-        target.close,
-      );
+      const choice = { count: 1, withCompleted: true, journalBytesMax: bytes };
+      return await replayCalls({ ask, target, ...choice }).finally(target.close);
     });
 
   expect(await replayUpTo(2_000)).toMatchObject({ calls: 0, skipped: 1 });

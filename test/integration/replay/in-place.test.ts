@@ -114,9 +114,10 @@ test("a repeated registration does not wait for an app that is down behind its p
 });
 
 test("a check before the switch has the settings and the calls of the old code", async () => {
-  expect(await check()).toMatchObject({ exitCode: 0, noted: expect.stringContaining("2 of 2") });
+  expect(await check()).toMatchObject({ exitCode: 0, noted: expect.stringContaining("1 of 1") });
   code = orders({ last: "pack" });
-  expect((await check()).exitCode).toBe(1);
+  expect((await check(" --completed")).exitCode).toBe(1);
+  expect((await check()).exitCode).toBe(0);
   expect((await check(" --unfinished")).exitCode).toBe(0);
   code = OTHER;
   expect((await check(" --unfinished")).printed).toContain("no handler Orders/order");

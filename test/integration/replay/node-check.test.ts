@@ -82,15 +82,15 @@ test("the report has both sides of the step", async () => {
   const { json } = await ask("POST /stet/replay", await serve(orders("pay")));
 
   const sides = { recorded: { name: "charge" }, attempted: { name: "pay" } };
-  const handlers = [{ handler: "Orders/order", problems: [{ step: 1, count: 3, ...sides }] }];
-  expect(json).toMatchObject({ calls: 3, failures: 3, skipped: 0, handlers });
+  const handlers = [{ handler: "Orders/order", problems: [{ step: 1, count: 2, ...sides }] }];
+  expect(json).toMatchObject({ calls: 2, failures: 2, skipped: 0, handlers });
 });
 
-test("completed calls can be left out", async () => {
+test("completed calls are replayed only on request", async () => {
   const code = await serve(orders("charge", "pack"));
 
-  const all = await ask("POST /stet/replay", code);
-  const unfinished = await ask("POST /stet/replay", { ...code, unfinished: true });
+  const all = await ask("POST /stet/replay", { ...code, unfinished: false });
+  const unfinished = await ask("POST /stet/replay", code);
 
   expect(all.json).toMatchObject({ calls: 3, failures: 1 });
   expect(unfinished.json).toMatchObject({ calls: 2, failures: 0 });
@@ -100,7 +100,7 @@ test("a registration that requires replay stores only code that understands the 
   const register = async (first: string) =>
     await ask("POST /deployments", { ...(await serve(orders(first))), require_replay: true });
 
-  const message = expect.stringMatching(/3 of 3 calls.*\nOrders\/order.*step 1.*charge/s);
+  const message = expect.stringMatching(/2 of 2 calls.*\nOrders\/order.*step 1.*charge/s);
   const before = await ask("GET /deployments");
   expect(await register("pay")).toMatchObject({ code: "REPLAY_FAILED", json: { message } });
   expect(await ask("GET /deployments")).toEqual(before);
@@ -136,7 +136,7 @@ test("the calls of a check share one connection", async () => {
   const code = await serve(orders("charge"));
   connectionCount = 0;
 
-  expect((await ask("POST /stet/replay", code)).json).toMatchObject({ calls: 3 });
+  expect((await ask("POST /stet/replay", code)).json).toMatchObject({ calls: 2 });
 
   // The other is that of the discovery.
   expect(connectionCount).toBe(2);
@@ -163,7 +163,7 @@ test("a registered deployment is tried with the calls of the others", async () =
   const newer = await ask("POST /stet/replay", { deployment: json.id });
   const same = await ask("POST /stet/replay", { deployment: firstDeployment });
 
-  expect([newer.json, same.json]).toMatchObject([{ failures: 3 }, { calls: 0 }]);
+  expect([newer.json, same.json]).toMatchObject([{ failures: 2 }, { calls: 0 }]);
 });
 
 test("a named call is checked against the deployment that it is on", async () => {
@@ -179,7 +179,7 @@ test("a check can be limited to the calls of one deployment", async () => {
   const check = (from_deployment: unknown) =>
     ask("POST /stet/replay", { ...code, from_deployment });
 
-  expect((await check(firstDeployment)).json).toMatchObject({ calls: 3 });
+  expect((await check(firstDeployment)).json).toMatchObject({ calls: 2 });
   expect((await check(json.id)).json).toMatchObject({ calls: 0 });
   expect((await check("first")).status).toBe(400);
 });
@@ -187,7 +187,7 @@ test("a check can be limited to the calls of one deployment", async () => {
 test("the report tells whether the sample left calls out", async () => {
   const code = await serve(orders("charge"));
   const check = async (sample: number) =>
-    (await ask("POST /stet/replay", { ...code, sample })).json;
+    (await ask("POST /stet/replay", { ...code, sample, unfinished: false })).json;
 
   const reports = [await check(2), await check(3)] as unknown as ReplayReport[];
 
@@ -241,7 +241,9 @@ test("a node replays a journal of 18 MB, and refuses code that would break it", 
   await ask("POST /deployments", await serve(loads("c")));
   await server.ingress.serviceClient(loads("c")).load();
 
-  const { json } = await ask("POST /stet/replay", await serve(loads("d")));
+  const code = await serve(loads("d"));
+
+  const { json } = await ask("POST /stet/replay", { ...code, unfinished: false });
 
   expect(json).toMatchObject({ calls: 1, failures: 1, skipped: 0 });
 });

@@ -62,7 +62,7 @@ export function replayWith(
     const target = await ReplayTarget.open(uri, false);
     ran.length = 0;
     try {
-      const report = await replayCalls({ ask, target, count: 100, ...choice });
+      const report = await replayCalls({ ask, target, count: 100, withCompleted: true, ...choice });
       if (ran.length > 0) throw new Error(`The replay has run steps: ${ran.join(", ")}`);
       return report;
     } finally {

@@ -80,7 +80,11 @@ beforeAll(async () => {
   waits.then(undefined, () => undefined);
   await server.time.settle();
   const ask = rowsOf(server);
-  const found = await findCallsToReplay(ask, { services: ["Orders"], count: 10 });
+  const found = await findCallsToReplay(ask, {
+    services: ["Orders"],
+    count: 10,
+    withCompleted: true,
+  });
   calls = await Promise.all(
     found.map(async (call) => ({ ...call, entries: await readJournal(ask, call.id) })),
   );

@@ -127,7 +127,10 @@ async function checkAsDev(): Promise<readonly string[]> {
 }
 
 test("stet dev says that a check which finds nothing causes the SDK's errors", async () => {
-  expect(await checkAsDev()).toEqual([expect.stringMatching(/^Replayed \d+ .* breaks none.*570/)]);
+  expect(await checkAsDev()).toEqual([
+    expect.stringMatching(/^Replayed \d+ .* breaks none.*570/),
+    expect.stringContaining("code outside steps"),
+  ]);
 });
 
 test("code without the service is refused only at the address of the old code", async () => {

@@ -134,7 +134,7 @@ describe.concurrent.each<Language>(["TypeScript", "Python"])("%s", (language) =>
     await until(() => worker.steps.includes("nap.a"));
     await post(`${node.ingress}/${service}/work`, "work");
 
-    const check = { uri: `http://127.0.0.1:${worker.port}` };
+    const check = { uri: `http://127.0.0.1:${worker.port}`, unfinished: false };
     expect(await post(`${node.admin}/stet/replay`, check)).toMatchObject({ calls: 2, failures: 0 });
     expect(worker.steps).toEqual(["nap.a", "work.a", "work.b"]);
 

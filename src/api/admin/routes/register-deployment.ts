@@ -113,7 +113,7 @@ export const registerDeploymentRoute = route({
     }
     requireAudienceAllowed(connection, request.identity, snapshot);
     const discovered = await discoverDeployment(services, connection, request);
-    const check = { ...connection, discovered, isUnfinished: known !== undefined };
+    const check = { ...connection, discovered };
     const skipped_calls = body.require_replay
       ? await requireReplaySuccess(services, { ...check, keepsSchedules: !appliesRules }, request)
       : undefined;
@@ -173,7 +173,7 @@ async function checkRegistered(
 ): Promise<Pick<Registered, "skipped_calls" | "unregistered">> {
   const connection = parseDeploymentConnection({}, known);
   const discovered = await discoverDeployment(services, connection, caller);
-  const check = { ...connection, discovered, isUnfinished: true, keepsSchedules: true };
+  const check = { ...connection, discovered, keepsSchedules: true };
   const changes = describeHandlerChanges(known.services, discovered.services);
   return {
     skipped_calls: await requireReplaySuccess(services, check, caller),

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { REPLAY_SAMPLE_SIZE_MAX } from "#core/api-types/replay-check";
+import { REPLAY_NOTICE, REPLAY_SAMPLE_SIZE_MAX } from "#core/api-types/replay-check";
 import { parseDeploymentId } from "#core/model/index";
 import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -31,7 +31,12 @@ const bodySchema = z.strictObject({
   from_deployment: z.string().optional().describe("Only the calls that run or ran on this one"),
   services: z.array(z.string()).optional().describe("All of the deployment if left out"),
   invocations: z.array(z.string()).min(1).max(IDS_MAX).optional().describe("Only these, by id"),
-  unfinished: z.boolean().default(false).describe("Leave out completed calls"),
+  unfinished: z
+    .boolean()
+    .optional()
+    .describe(
+      "False also replays completed calls. The default is true, unless `invocations` is set",
+    ),
   keep_schedules: z
     .boolean()
     .default(false)
@@ -84,13 +89,14 @@ export const replayCheckRoute = route({
       ...target,
       discovered,
       count: body.sample,
-      isUnfinished: body.unfinished,
+      withCompleted: !(body.unfinished ?? body.invocations === undefined),
       ...(body.services && { services: body.services }),
       keepsSchedules: body.keep_schedules,
       onlyDeployment: onlyDeploymentOf(body),
       ids: body.invocations?.map((id) => invocationIdOf(id)),
     };
-    return { status: 200, json: await checkReplay(services, check, request) };
+    const report = await checkReplay(services, check, request);
+    return { status: 200, json: { ...report, notice: REPLAY_NOTICE } };
   },
 });
 

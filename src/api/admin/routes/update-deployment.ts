@@ -103,7 +103,6 @@ async function update(
   // deployments.
   const calls = {
     onlyDeployment: id,
-    isUnfinished: !isChange,
     keepsSchedules: true,
     services: present.services.map(({ name }) => name),
   };

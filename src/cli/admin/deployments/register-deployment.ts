@@ -247,7 +247,6 @@ async function passesReplay(
   const keeps = !setsSchedules && (await hasDeclaredSchedules(run));
   const report = await replayOnNode(run, {
     ...code,
-    ...(present && { unfinished: true }),
     ...(keeps && { keep_schedules: true }),
   });
   if (reportReplayOutcome(run, report)) return true;

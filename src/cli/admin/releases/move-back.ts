@@ -5,6 +5,7 @@ import type {
   MoveBackRequest,
   MoveOutcome,
 } from "#core/api-types/releases";
+import { REPLAY_NOTICE } from "#core/api-types/replay-check";
 import { type CommandRun, mutatingCommand, withAction, withRequestTimeout } from "../../command.ts";
 import {
   isTemporaryFailure,
@@ -44,6 +45,7 @@ export function moveBackCommand(): Command {
     async (run) => {
       const { deployment_id: id } = await chooseRelease(run, ["rolled-back", "superseded"]);
       const options = { resume_paused: run.options.resumePaused };
+      run.note(REPLAY_NOTICE);
       const checked = await moveAllPages(run, id, { ...options, dry_run: true });
       const count = checked.filter(({ outcome }) => outcome === "movable").length;
       if (count === 0 && run.options.dryRun !== true) return finish(run, id, checked);

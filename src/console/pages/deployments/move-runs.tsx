@@ -9,7 +9,7 @@ import { runReplayCheck } from "../../api/services.ts";
 import { updateUrlQuery } from "../../frame/router.ts";
 import { counted } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
-import { ReplayReportView } from "./replay-check.tsx";
+import { ReplayNotice, ReplayReportView } from "./replay-check.tsx";
 
 interface MoveRunsProps {
   readonly from: string;
@@ -42,7 +42,11 @@ export function MoveRunsToNewestCode({ from, count, successors }: MoveRunsProps)
     updateUrlQuery({ operation: id });
   };
   if (reports.value.length === 0)
-    return <ActionButton name="Move to the newest code…" run={check} />;
+    return (
+      <>
+        <ActionButton name="Move to the newest code…" run={check} /> <ReplayNotice />
+      </>
+    );
   const isSafe = reports.value.every(hasPassedAllCalls);
   return (
     <div class="notice moving" role="status">

@@ -28,7 +28,7 @@ export function ReplayCheck({
   };
   return (
     <div class="replay">
-      <ActionButton name={name} run={run} />
+      <ActionButton name={name} run={run} /> <ReplayNotice />
       <div role="status">
         {report.value !== undefined && <ReplayReportView report={report.value} />}
       </div>
@@ -36,8 +36,13 @@ export function ReplayCheck({
   );
 }
 
+/** Stands beside each button that starts a check, so that the user reads it beforehand. */
+export function ReplayNotice() {
+  return <span class="small soft">A check runs no step, but code outside steps runs again.</span>;
+}
+
 export function ReplayReportView({ report }: { readonly report: ReplayReport }) {
-  const { calls, failures, skipped, handlers, already_failing: old = 0 } = report;
+  const { skipped, handlers, already_failing: old = 0 } = report;
   return (
     <>
       <p>
@@ -46,7 +51,6 @@ export function ReplayReportView({ report }: { readonly report: ReplayReport }) 
           (skipped > 0 && ` ${counted(skipped, "run")} could not be checked.`)}
         {report.has_more && " That is a sample: further runs were not checked."}
         {old > 0 && ` Failing already, and not counted: ${counted(old, "run")}.`}
-        {calls > 0 && failures === 0 && " No step has run for this check."}
       </p>
       {handlers.flatMap(({ handler, problems }) =>
         problems.map((problem) => (

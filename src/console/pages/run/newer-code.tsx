@@ -8,7 +8,7 @@ import { linkTo } from "../../frame/router.ts";
 import { shortId } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { ReplayProblemNotice } from "../deployments/replay-check.tsx";
+import { ReplayNotice, ReplayProblemNotice } from "../deployments/replay-check.tsx";
 
 const EVERY_MS = 15_000;
 
@@ -66,8 +66,7 @@ function Check({ run, deployment, isRolledBack }: CheckProps) {
       <p role="status">
         {isChecked && <StateIcon state={isFit ? "succeeded" : "failed"} />}{" "}
         {isRolledBack && <b>The code of this run was rolled back. </b>}
-        Deployment {link} {verdictOf(report.value, isRolledBack)}{" "}
-        <span class="small soft">A check replays the recorded steps; nothing is called.</span>
+        Deployment {link} {verdictOf(report.value, isRolledBack)} <ReplayNotice />
       </p>
       {isFit ? (
         <ActionButton

@@ -60,11 +60,14 @@ test("a node replays against a registered deployment, and the command names skip
 
   const { noted, exitCode } = await run("replay --deployment dp_1");
 
-  expect([exitCode, asked[0]?.body]).toEqual([0, { deployment: "dp_1", sample: 1000 }]);
+  expect([exitCode, asked[0]?.body]).toEqual([
+    0,
+    { deployment: "dp_1", sample: 1000, unfinished: true },
+  ]);
   expect(noted).toContain("Warning: 1 call was NOT checked: inv_1");
 });
 
-test.each(["shop", "dp_1 --gcp-id-token"])(
+test.each(["shop", "dp_1 --gcp-id-token", "dp_1 --completed --unfinished"])(
   "replay --deployment %s is wrong usage",
   async (words) => {
     const { run } = await serve({});
