@@ -1,4 +1,5 @@
 import { SECRET_MASK } from "#base/secret";
+import { adviceOnAppRefusal, describeRedirect } from "#core/errors/app-refusals";
 import type { ErrorCode } from "#core/errors/index";
 import { CredentialsError } from "#platform/aws/index";
 import { AdminError, restateCodeOf } from "./admin-error.ts";
@@ -78,7 +79,7 @@ export function discoveryStatusFailure(response: DiscoverResponse): DiscoveryFai
         : "final";
   const hint =
     "Make sure the provided URI has the correct path where the Restate SDK endpoint is mounted. ";
-  const reason = describeErrorResponse(response, hint);
+  const reason = describeAppRefusal(response) ?? describeErrorResponse(response, hint);
   return { kind, error: discoveryError("DEPLOYMENT_UNREACHABLE", reason) };
 }
 
@@ -181,19 +182,38 @@ function hintFor(error: unknown, uri: string): string {
 }
 
 /** Describes an unsuccessful response. `notFoundHint` is added for status 404. */
-export function describeErrorResponse(
-  { status, headers, body }: DiscoverResponse,
-  notFoundHint: string,
-): string {
+export function describeErrorResponse(response: DiscoverResponse, notFoundHint: string): string {
+  const { status, headers } = response;
   const printedHeaders = [...headers].map(([name, value]) => `"${name}": "${value}"`).join(", ");
-  const printedBody = new TextDecoder().decode(body.subarray(0, PRINTED_BODY_MAX));
   const hint = status === 404 ? notFoundHint : "";
-  const name = status === 404 ? undefined : STATUS_NAMES.get(status);
-  const printedStatus = name === undefined ? `${status}` : `${status} ${name}`;
   return (
-    `got status code '${printedStatus}'. ${hint}` +
-    `Response headers: {${printedHeaders}}. Body: ${printedBody}`
+    `${describeStatus(response)}. ${hint}` +
+    `Response headers: {${printedHeaders}}. Body: ${describeBody(response)}`
   ).replace(JWT, SECRET_MASK);
+}
+
+/** Returns a short message with the remedy, if the status is one with which web apps refuse. */
+function describeAppRefusal(response: DiscoverResponse): string | undefined {
+  const status = describeStatus(response);
+  const advice = adviceOnAppRefusal(response.status, status);
+  if (advice === undefined) return undefined;
+  // Django in debug mode names the cause, and then lists all its settings.
+  const [cause = ""] = describeBody(response).split("\n\n", 1);
+  const body = response.status === 400 && cause !== "" ? `. Body: ${cause}` : "";
+  return `${status}. ${advice}${body}`.replace(JWT, SECRET_MASK);
+}
+
+function describeStatus({ status, headers }: DiscoverResponse): string {
+  const printed = `${status} ${STATUS_NAMES.get(status) ?? ""}`.trim();
+  return `got status code '${printed}'${describeRedirect(status, headers.get("location"))}`;
+}
+
+/** Frameworks call plain texts HTML too, so only a body that begins with a tag is a page. */
+function describeBody({ body }: DiscoverResponse): string {
+  const text = new TextDecoder().decode(body.subarray(0, PRINTED_BODY_MAX));
+  if (!/^\s*<(?:!doctype|!--|html|head|body|meta|h1)/i.test(text)) return text;
+  const title = /<(?:title|h1)[^>]*>([^<]+)</i.exec(text)?.[1]?.replace(/\s+/g, " ").trim();
+  return title ? `a web page, "${title}"` : "a web page";
 }
 
 function codeOf(error: unknown): string {

@@ -133,6 +133,7 @@ const STATUS_SCHEMA: JsonObject = {
       description: "`created`: accepted, and not started yet; `completed`: with or without success",
       enum: ["created", "started", "completed"],
     },
+    paused: { type: "boolean", description: "Only of invocations that wait to be resumed" },
     error: {
       type: "object",
       description: "Only of invocations that have failed",

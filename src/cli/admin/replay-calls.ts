@@ -60,7 +60,7 @@ export async function replayLocally(
     if (!usesHttp1 && ["PROTOCOL_ERROR", "ALPN_MISMATCH"].includes(code))
       return new OperatorError("DEPLOYMENT_SPEAKS_HTTP_1", problem);
     const advice =
-      cause instanceof DeploymentStatusError && adviceOnDeploymentStatus(cause.status, "command");
+      cause instanceof DeploymentStatusError && adviceOnDeploymentStatus(cause, "command");
     return new OperatorError("DEPLOYMENT_UNREACHABLE", problem, advice ? { advice } : {});
   };
   const target = await ReplayTarget.open(deployment, usesHttp1, headers).catch((error: Error) => {

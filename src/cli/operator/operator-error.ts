@@ -1,5 +1,6 @@
 import { errorMessage } from "#base/error-message";
 import { PathSegmentError } from "#base/url-path";
+import { adviceOnAppRefusal, WEB_PAGE_ADVICE } from "#core/errors/app-refusals";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 
 /**
@@ -93,13 +94,15 @@ function adviceOn(code: ErrorCode, message: string): string | undefined {
   const status = code === "DEPLOYMENT_UNREACHABLE" ? DEPLOYMENT_STATUS.exec(message) : null;
   if (status !== null && message.includes('"MOUNT_NOT_CONFIGURED"'))
     return "The app runs, but cannot serve its handlers. Check its log and REQUEST_IDENTITY_KEYS";
-  const advice = status === null ? undefined : adviceOnDeploymentStatus(Number(status[1]), "node");
+  const advice = status && adviceOnDeploymentStatus({ status: Number(status[1]), message }, "node");
+  if (message.includes(advice ?? WEB_PAGE_ADVICE))
+    return "The app runs, but does not pass the request on to its handlers";
   return advice ?? findErrorDefinition(code)?.advice;
 }
 
 /** Returns advice on the status of a deployment's response, if the status reveals the cause. */
 export function adviceOnDeploymentStatus(
-  status: number,
+  { status, message }: { readonly status: number; readonly message: string },
   sender: "node" | "command",
 ): string | undefined {
   if (status === 404)
@@ -110,10 +113,10 @@ export function adviceOnDeploymentStatus(
       "proxy in front of the deployment"
     );
   }
-  if (status !== 401 && status !== 403) return undefined;
+  if (status !== 401 && status !== 403) return adviceOnAppRefusal(status, message);
   const advice =
     "The deployment needs credentials: add --extra-header name=value, or --gcp-id-token for a " +
-    "private Cloud Run service";
+    "private Cloud Run service. In a web app, exempt the handlers' path from the sign-in";
   return sender === "node"
     ? `${advice}. If it checks signatures, it needs the public key of the node's ` +
         "request-identity-private-key-pem-file"

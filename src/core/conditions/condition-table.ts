@@ -7,6 +7,7 @@
  */
 import { CLUSTER_CONDITIONS, type ConditionKind } from "#base/condition-table";
 import type { Conditions as ConditionsWith } from "#base/conditions";
+import { CUT_OFF_ADVICE } from "#core/errors/attempt-codes";
 import { SERVICE_NOTICES } from "./service-notices.ts";
 import { SIGNATURE_CONDITIONS } from "./signature-conditions.ts";
 
@@ -151,6 +152,15 @@ export const CONDITION_KINDS = {
     holdsMs: 300_000,
     alertAfter: "1m",
   },
+  RESPONSES_CUT_OFF: {
+    component: "deployment",
+    severity: "warning",
+    meaning:
+      "A call's responses keep ending after the same time, as by a proxy's or host's timeout",
+    action: CUT_OFF_ADVICE,
+    holdsMs: 7_200_000,
+    alertAfter: "1m",
+  },
   WORKERS_KEEP_CRASHING: {
     component: "deployment",
     severity: "warning",
@@ -174,9 +184,9 @@ export const CONDITION_KINDS = {
   DEPLOYMENT_REFUSES: {
     component: "deployment",
     severity: "warning",
-    meaning: "The deployment has a journal or protocol mismatch, and its calls wait",
+    meaning: "The deployment refuses calls or has a journal mismatch, and its calls wait",
     action:
-      "Look at the code in the log. Most often, the code of a handler has changed while calls " +
+      "Look at the error of the calls. After a mismatch, a handler's code has changed while they " +
       "were running: restore the old version, and register the new one beside it",
     lastsMs: 10_000,
     holdsMs: 300_000,

@@ -1,4 +1,5 @@
 /** The meaning of a Restate error code for a failed attempt, and the advice for it. */
+import { adviceOnAppRefusal, WEB_PAGE_ADVICE } from "./app-refusals.ts";
 
 interface AttemptCode {
   readonly meaning: string;
@@ -31,7 +32,7 @@ export const ATTEMPT_CODES = {
       "cannot help",
   },
   RT0010: {
-    meaning: "The deployment cannot be reached",
+    meaning: "The deployment cannot be reached, or its response was cut off",
     advice: "Start it again, or register it where it listens now",
   },
   RT0011: {
@@ -117,14 +118,17 @@ const PARALLEL_AWAITS_ADVICE =
   "functions. Write RestatePromise.all, allSettled, race or any over the SDK's own promises, or " +
   "define the service with stet-library, where ordinary async code works";
 
+/** A failure's message has these words, and then a duration, if a timeout may have caused it. */
+export const CUT_OFF_AFTER = "A timeout of a proxy or host, or a crash, cut the response off after";
+export const CUT_OFF_ADVICE =
+  "Raise the timeout that matches this time, such as proxy_read_timeout (nginx), --timeout " +
+  "(Gunicorn), idleTimeout (Bun) or your platform's longest request, or split the step. If none " +
+  "matches, look for a crash in the app's log";
+
 /** These messages narrow down the cause of their code. */
 const ADVICE_BY_MESSAGE: readonly (readonly [code: string, message: RegExp, advice: string])[] = [
   ["RT0007", PARALLEL_AWAITS, PARALLEL_AWAITS_ADVICE],
-  [
-    "RT0012",
-    /status code: 3\d\d/,
-    "Exempt the handlers' path from the app's sign-in and redirects",
-  ],
+  ["RT0012", /content type 'text\/html/, WEB_PAGE_ADVICE],
   [
     "RT0012",
     /status code: 40[13]/,
@@ -152,6 +156,10 @@ const ADVICE_BY_MESSAGE: readonly (readonly [code: string, message: RegExp, advi
 
 /** Returns the advice for a failed attempt, or undefined if its error code is unknown. */
 export function adviceForAttempt(code: string | undefined, message = ""): string | undefined {
+  if (message.includes(CUT_OFF_AFTER)) return CUT_OFF_ADVICE;
+  const status = code === "RT0012" ? /status code: (\d+)/.exec(message) : null;
+  const onRefusal = status && adviceOnAppRefusal(Number(status[1]), message);
+  if (onRefusal) return onRefusal;
   for (const [known, pattern, advice] of ADVICE_BY_MESSAGE) {
     if (code === known && pattern.test(message)) return advice;
   }

@@ -1,6 +1,7 @@
 /** Discovery of deployments: the request's accept header and the manifest. */
 import { WireFormatError } from "#base/byte-reader";
 import { decodeText, TextEncodingError } from "#base/decode-text";
+import { WEB_PAGE_ADVICE } from "#core/errors/app-refusals";
 import {
   buildServiceOptions,
   type HandlerType,
@@ -78,6 +79,7 @@ const readOnMaxAttempts = jsonEnumReader({ PAUSE: "pause", KILL: "kill" } as con
  * @param body the response body; not kept
  */
 export function parseManifest(contentType: string | undefined, body: Uint8Array): ParsedManifest {
+  if (contentType?.startsWith("text/html")) return badResponse(WEB_PAGE_ADVICE);
   if (!isManifestType(contentType)) {
     return badResponse(
       `the response content-type ${printedType(contentType)} is none of ${DISCOVERY_ACCEPT}`,

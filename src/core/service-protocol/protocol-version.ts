@@ -48,6 +48,15 @@ export const WORKER_HEADER = "stet-worker";
 /** The header with the number of an attempt. Only retries have it. */
 export const ATTEMPT_HEADER = "stet-attempt";
 
+/** The header by which the libraries bound the retries of a handler's own code. */
+export const FAILED_ATTEMPTS_HEADER = "stet-failed-attempts";
+
+/** The header that allows frames of `KEEP_ALIVE_TYPE` in the response. */
+export const KEEP_ALIVE_HEADER = "stet-keep-alive";
+
+/** A frame of this type only keeps proxies from closing a silent response. The node drops it. */
+export const KEEP_ALIVE_TYPE = 0xffff;
+
 /** The header that counts the attempts since the last entry that were lost while a step ran. */
 export const LOST_ATTEMPTS_HEADER = "stet-lost-attempts";
 

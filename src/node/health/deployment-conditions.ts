@@ -1,8 +1,15 @@
 /** Detects deployments that are unreachable, or whose invocations make no progress. */
 import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
-import type { DecryptedContentCaches, DeploymentId, InvocationId } from "#core/model/index";
+import { adviceForAttempt } from "#core/errors/index";
+import type {
+  AttemptFailure,
+  DecryptedContentCaches,
+  DeploymentId,
+  InvocationId,
+} from "#core/model/index";
 import type { FinishedAttempt, InvokerObserver } from "#runtime/invoker/index";
 import { CrashConditions } from "./crash-conditions.ts";
+import { TimeoutConditions } from "./timeout-conditions.ts";
 
 /**
  * Maps the error codes of failures that lie with the deployment, such as being unreachable, to the
@@ -53,6 +60,7 @@ export function withDeploymentConditions(
   const keepFailing = new Map<string, Map<InvocationId, number>>();
   const refusing = new Set<string>();
   const crashes = new CrashConditions(conditions);
+  const timeouts = new TimeoutConditions(conditions);
   // These health conditions quote errors of handlers, which may contain user data. Remove the
   // quotes when the node drops its caches of decrypted data. The next failure adds new details.
   caches?.onDrop(() => {
@@ -69,6 +77,8 @@ export function withDeploymentConditions(
     conditions.clear("DEPLOYMENT_AUTH_FAILING", { deployment });
   };
   const forget = (invocationId: InvocationId): void => {
+    crashes.forget(invocationId);
+    timeouts.forget(invocationId);
     for (const [deployment, ids] of keepFailing) {
       if (!ids.delete(invocationId) || ids.size > 0) continue;
       keepFailing.delete(deployment);
@@ -91,10 +101,11 @@ export function withDeploymentConditions(
     if (cause === undefined) return;
     const removed = isRegistered(deploymentId) ? "" : REMOVED;
     const text = removed + cause.failure.message.slice(0, TEXT_LENGTH_MAX);
-    if (code !== undefined) {
+    // After a cut, only the next attempt or a probe shows whether the deployment is reachable.
+    if (code !== undefined && !attempt.isCutOff) {
       unhealthy.set(deploymentId, code === "DEPLOYMENT_UNREACHABLE" ? text : UNANSWERED);
       if (code === "DEPLOYMENT_REFUSES") refusing.add(deploymentId);
-      conditions.report(code, { ...subject, detail: text });
+      conditions.report(code, { ...subject, detail: text + remedyOf(cause) });
     }
     if (attempt.attempt >= ATTEMPTS_MANY && attempt.isTransient) {
       const detail = `${attempt.invocationId}, attempt ${attempt.attempt}: ${text}`;
@@ -113,25 +124,30 @@ export function withDeploymentConditions(
     },
     onLeft: (invocationId) => {
       observer.onLeft?.(invocationId);
-      crashes.forget(invocationId);
       forget(invocationId);
     },
     onPartitionLeft: (partitionId) => {
       observer.onPartitionLeft?.(partitionId);
       crashes.onPartitionLeft(partitionId);
+      timeouts.onPartitionLeft(partitionId);
       const all = [...keepFailing.values()].flatMap((ids) => [...ids]);
       for (const [id, each] of all) if (each === partitionId) forget(id);
     },
     onRecovered: (invocationId, deploymentId) => {
       observer.onRecovered?.(invocationId, deploymentId);
-      crashes.forget(invocationId);
       if (deploymentId !== undefined) noteAnswer(deploymentId);
       forget(invocationId);
     },
     onAttemptFinished: (partitionId, attempt) => {
       observer.onAttemptFinished?.(partitionId, attempt);
+      if (attempt.cause !== undefined) timeouts.noteFailure(partitionId, attempt);
       const isCrash = attempt.cause !== undefined && crashes.note(partitionId, attempt);
       if (unhealthy.size > 0 || attempt.cause !== undefined) note(partitionId, attempt, isCrash);
     },
   };
+}
+
+/** Unlike the other codes, RT0012 has many causes, which the condition's own advice cannot list. */
+function remedyOf({ documentedCode: code, failure }: AttemptFailure): string {
+  return code === "RT0012" ? `. ${adviceForAttempt(code, failure.message)}` : "";
 }

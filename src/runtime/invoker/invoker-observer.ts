@@ -22,6 +22,8 @@ export interface FinishedAttempt {
   readonly isTransient: boolean;
   /** Set if the call has lost its worker again. It counts the losses. */
   readonly losses?: number | undefined;
+  /** True if a timeout of a proxy or host may have ended the attempt. */
+  readonly isCutOff?: boolean | undefined;
   readonly invocationId: InvocationId;
   readonly deploymentId: DeploymentId | undefined;
   /** Number of the attempt since the invoker received the invocation, from 1. */

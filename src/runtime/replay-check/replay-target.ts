@@ -1,4 +1,5 @@
 import { urlPath } from "#base/url-path";
+import { describeRedirect } from "#core/errors/app-refusals";
 import type { Manifest, ServiceType, Uint64Halves } from "#core/model/index";
 import {
   CONTROL_TYPES,
@@ -56,8 +57,8 @@ const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 export class DeploymentStatusError extends Error {
   readonly status: number;
 
-  constructor(status: number) {
-    super(`It answers with status ${status}`);
+  constructor(status: number, location?: string) {
+    super(`It answers with status ${status}${describeRedirect(status, location)}`);
     this.status = status;
   }
 }
@@ -102,7 +103,7 @@ export class ReplayTarget {
         timeoutMs: DISCOVERY_MS_MAX,
         bodyBytesMax: ANSWER_BYTES_MAX,
       });
-      if (status !== 200) throw new DeploymentStatusError(status);
+      if (status !== 200) throw new DeploymentStatusError(status, headers.get("location"));
       const parsed = parseManifest(headers.get("content-type"), body);
       if (!parsed.ok) throw new Error(parsed.message);
       const exchange = exchangeOver(transport, uri, extra);

@@ -173,6 +173,50 @@ describe("a deployment", () => {
     expect(heard).toHaveLength(2);
   });
 
+  const cut = (durationMs: number, changes: object = {}): FinishedAttempt => ({
+    ...failed("RT0010"),
+    isCutOff: true,
+    durationMs,
+    ...changes,
+  });
+  const CUT_OFF = {
+    RESPONSES_CUT_OFF: [{ deployment: "dp_1", detail: "after 60 s, as for inv_1" }],
+  };
+  const crowd = (length: number) =>
+    Array.from({ length }, (_, at) => cut(60_000, { invocationId: `other_${at}` }));
+
+  test.each([
+    ["once", [], {}],
+    ["twice after the same time", [cut(55_000)], CUT_OFF],
+    ["after different times", [cut(65_001)], {}],
+    ["after another deployment did", [cut(60_000, { deploymentId: "dp_2" })], {}],
+    ["with another failure in between", [cut(60_000), failed("RT0007")], {}],
+    ["twice beside 999 others", [...crowd(999), cut(60_000)], CUT_OFF],
+    ["twice beside 1,000 others", [...crowd(1_000), cut(60_000)], {}],
+  ])("that cuts a call off %s is not unreachable", (_, earlier, expected) => {
+    const { conditions, reported } = listen();
+    const observer = withDeploymentConditions(conditions, {});
+
+    for (const each of [...earlier, cut(60_000)]) observer.onAttemptFinished?.(0, each);
+
+    expect(reported()).toEqual(expected);
+  });
+
+  test("that cuts calls off is reported until the last of them has left", () => {
+    const { conditions, reported } = listen();
+    const observer = withDeploymentConditions(conditions, {});
+    const other = cut(60_000, { invocationId: "inv_2" });
+    for (const each of [other, other, cut(60_000), cut(60_000)])
+      observer.onAttemptFinished?.(0, each);
+
+    observer.onLeft?.(other.invocationId);
+    observer.onPartitionLeft?.(1);
+    expect(reported()).toEqual(CUT_OFF);
+    observer.onPartitionLeft?.(0);
+
+    expect(reported()).toEqual({});
+  });
+
   test("that crashes is not unreachable, and names the calls with most losses until they leave", () => {
     const { conditions, reported } = listen();
     const observer = withDeploymentConditions(conditions, {});

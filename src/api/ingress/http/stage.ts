@@ -34,7 +34,8 @@ export async function answerWithInvocationStage(
 }
 
 function stageOf({ state, hasStarted, failure }: InvocationProgress): object {
-  if (state !== "completed") return { stage: hasStarted ? "started" : "created" };
+  if (state !== "completed")
+    return { stage: hasStarted ? "started" : "created", paused: state === "paused" || undefined };
   if (failure === undefined) return { stage: "completed" };
   const { code, message, metadata, stacktrace } = failure;
   const error = {

@@ -13,7 +13,7 @@ import {
   type AttemptInputEvent,
   hasRunningStep,
 } from "./attempt.ts";
-import { attemptFailureOf } from "./failure-cause.ts";
+import { attemptFailureOf, ENDED_EARLY } from "./failure-cause.ts";
 import { advanceOnResponseHead } from "./head.ts";
 import { advanceOnCommand, advanceOnMessage } from "./message.ts";
 import { failAttempt, halfClose, NO_ACTIONS } from "./transitions.ts";
@@ -35,7 +35,7 @@ export function advanceAttempt(
     case "looked-up":
       return advanceOnCommand(attempt, event.frame, event.resolved);
     case "end-of-stream":
-      return failAttempt(attempt, attemptFailureOf("RT0007", "unknown"));
+      return failAttempt(attempt, ENDED_EARLY);
     case "stream-failed":
       return failAttempt(attempt, attemptFailureOf(event.code ?? "RT0010", event.message));
     case "replay-failed": {

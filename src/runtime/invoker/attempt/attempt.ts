@@ -100,6 +100,7 @@ export type AttemptInputEvent =
       readonly kind: "head";
       readonly status: number;
       readonly contentType: string | undefined;
+      readonly location?: string | undefined;
       /** The delay that the response requests, already clamped. */
       readonly retryAfterMs: number | undefined;
     }

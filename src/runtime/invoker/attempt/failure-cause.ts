@@ -11,6 +11,9 @@ import {
 /** The default code of a failure, used when no more specific code applies. */
 const INTERNAL = 500;
 
+/** The response has ended without a last message. Code and text are Restate's. */
+export const ENDED_EARLY = attemptFailureOf("RT0007", "unknown");
+
 export interface RelatedCommand {
   readonly index: number;
   readonly type: number;

@@ -1,3 +1,4 @@
+import { describeRedirect } from "#core/errors/app-refusals";
 import { invocationContentType } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
 import { attemptFailureOf, protocolViolation } from "./failure-cause.ts";
@@ -33,8 +34,11 @@ export function advanceOnResponseHead(attempt: Attempt, head: Head): readonly At
         attempt,
         attemptFailureOf("RT0010", `service is temporarily unavailable: ${status}`),
       );
-    default:
-      return failAttempt(attempt, protocolViolation(`unexpected http status code: ${status}`));
+    default: {
+      const redirect = describeRedirect(status, head.location);
+      const message = `unexpected http status code: ${status}${redirect}`;
+      return failAttempt(attempt, protocolViolation(message));
+    }
   }
 }
 

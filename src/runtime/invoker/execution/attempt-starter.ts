@@ -9,6 +9,7 @@ import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.
 import type { InvokerOptions } from "../invoker-options.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
 import type { FailedAttempt } from "../retries/examine-failure.ts";
+import { countOwnFailures } from "../retries/stored-retry.ts";
 import type { TransportRequest } from "../transport/transport.ts";
 import {
   type AttemptPlan,
@@ -197,6 +198,7 @@ export class AttemptStarter {
       target: input.target,
       traceParent: active.traceParent,
       number: active.attemptCount,
+      failedCount: countOwnFailures(active.retry),
       lostCount: active.retry.lostCount ?? 0,
       isPatient: active.retry.isPatient ?? false,
       refusedPermits: active.limits?.grant?.refusedPermits,

@@ -8,7 +8,7 @@ import {
   type JournalEntry,
   nameOfCommand,
 } from "#core/model/index";
-import { FrameDecoder } from "#core/service-protocol/index";
+import { FrameDecoder, KEEP_ALIVE_TYPE } from "#core/service-protocol/index";
 import { advanceAttempt } from "../attempt/advance.ts";
 import type {
   Attempt,
@@ -102,6 +102,8 @@ export class AttemptStream
   hasFailedRead = false;
   /** The response's status, if it is one with which a proxy reports a failure of its backend. */
   gatewayStatus: number | undefined;
+  /** True if the response has the status of a proxy's timeout. 524 is Cloudflare's. */
+  hasTimeoutStatus = false;
   onGone: (() => void) | undefined;
 
   constructor(parts: AttemptStreamOptions, environment: AttemptStreamDependencies) {
@@ -306,12 +308,14 @@ export class AttemptStream
     const { clock, observer } = this.#environment;
     observer.onResponseHead?.(status, this.options.mode);
     this.server = headers.get("x-restate-server");
+    this.hasTimeoutStatus = status === 504 || status === 524;
     if (status >= 502 && status <= 504) this.gatewayStatus = status;
     else this.#environment.onResponse(this.options);
     this.#advanceAndSettle({
       kind: "head",
       status,
       contentType: headers.get("content-type"),
+      location: status === 200 ? undefined : headers.get("location"),
       retryAfterMs:
         status === 200 ? undefined : parseRetryAfter(headers.get("retry-after"), clock.nowMs()),
     });
@@ -334,6 +338,8 @@ export class AttemptStream
     while (this.#outcome === undefined && this.#held === undefined) {
       const frame = this.#decoder.next();
       if (frame === undefined) break;
+      // A handler that hangs sends these too, so they must not put off a timeout.
+      if (frame.kind === "frame" && frame.type === KEEP_ALIVE_TYPE) continue;
       isActive = true;
       if (frame.kind === "frame") {
         this.#memory.noteMessage(frame.body.length);

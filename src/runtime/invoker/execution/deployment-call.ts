@@ -9,9 +9,11 @@ import {
 } from "#core/model/index";
 import {
   ATTEMPT_HEADER,
+  FAILED_ATTEMPTS_HEADER,
   HEARTBEAT_HEADER,
   INGRESS_URL_HEADER,
   invocationContentType,
+  KEEP_ALIVE_HEADER,
   LOST_ATTEMPTS_HEADER,
   REFUSED_PERMITS_HEADER,
 } from "#core/service-protocol/index";
@@ -43,6 +45,7 @@ export interface AttemptRequestInfo {
   readonly traceParent: string | undefined;
   /** The attempt's number, from 1 on. */
   readonly number: number;
+  readonly failedCount?: number;
   readonly lostCount?: number;
   readonly isPatient?: boolean;
   readonly refusedPermits?: RefusedPermits | undefined;
@@ -73,8 +76,10 @@ export class AttemptRequestBuilder {
       headers.push(...identity.headersFor(suffixOf(service, handler), key));
     const { traceParent } = info;
     if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
-    if (info.number > 1 && !info.deployment.isBuiltIn)
+    if (info.number > 1 && !info.deployment.isBuiltIn) {
       headers.push([ATTEMPT_HEADER, `${info.number}`]);
+      headers.push([FAILED_ATTEMPTS_HEADER, `${info.failedCount ?? 0}`]);
+    }
     if (info.lostCount) headers.push([LOST_ATTEMPTS_HEADER, `${info.lostCount}`]);
     if (info.refusedPermits)
       headers.push([REFUSED_PERMITS_HEADER, printRefusal(info.refusedPermits)]);
@@ -111,16 +116,19 @@ export class AttemptRequestBuilder {
       ["x-restate-cluster-name", this.#options.clusterName],
       ...revealHeaders(cached.deployment.additionalHeaders),
     ];
-    const { id, isBuiltIn } = cached.deployment;
+    const { deployment } = cached;
     // Omit the default headers for built-in deployments. Those deliver events to third parties, and
     // the headers may hold secrets.
-    const headers = isBuiltIn ? own : this.#withDefaults(own, id);
+    const headers = deployment.isBuiltIn ? own : this.#withDefaults(own, deployment);
     cached.headers.set(version, headers);
     return headers;
   }
 
   /** Adds the configured headers, and then those for steps, unless their names are taken. */
-  #withDefaults(own: readonly HeaderField[], id: DeploymentId): readonly HeaderField[] {
+  #withDefaults(
+    own: readonly HeaderField[],
+    { id, lambda }: ResolvedDeployment,
+  ): readonly HeaderField[] {
     const headers = [...withDefaultHeaders(own, this.#options.headers)];
     const add = (name: string, value: string | undefined): void => {
       if (value !== undefined && !headers.some(([each]) => each === name))
@@ -128,6 +136,7 @@ export class AttemptRequestBuilder {
     };
     add(INGRESS_URL_HEADER, this.#options.ingress?.url());
     add(HEARTBEAT_HEADER, this.#options.heartbeatTokenOf?.(id));
+    if (lambda === undefined) add(KEEP_ALIVE_HEADER, "1");
     return headers;
   }
 }

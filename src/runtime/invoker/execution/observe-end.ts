@@ -1,9 +1,13 @@
 import { failureCauseOf } from "#core/journal/index";
 import type { AttemptFailure } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
-import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
+import type { AttemptResult, FailureAction, FinishedAttempt } from "../invoker-observer.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import type { AttemptStream } from "./attempt-stream.ts";
+
+interface Conclusion extends Pick<FinishedAttempt, "losses" | "isCutOff"> {
+  readonly next?: FailureAction | undefined;
+}
 
 /**
  * Reports the end of an attempt to its trace, to the node's metrics, and to any gradual release
@@ -13,7 +17,7 @@ export function observeAttemptEnd(
   { observer, clock, reach }: InvokerOptions,
   active: ActiveInvocation,
   result: AttemptResult,
-  { next, losses }: { next?: FailureAction | undefined; losses?: number | undefined },
+  { next, losses, isCutOff }: Conclusion,
 ): void {
   const cause = result === "failed" ? active.lastFailure : undefined;
   active.noteEnd(result, cause, next);
@@ -26,6 +30,7 @@ export function observeAttemptEnd(
     durationMs,
     isTransient: next === "retry",
     losses,
+    isCutOff,
     invocationId,
     deploymentId,
     attempt,

@@ -47,7 +47,7 @@ export function concludeFailedAttempt(
     isRepeated: lastFailure !== undefined && lastFailure.documentedCode === cause.documentedCode,
   });
   active.noteFailure(retry);
-  observeAttemptEnd(options, active, "failed", { next, losses });
+  observeAttemptEnd(options, active, "failed", { next, losses, isCutOff: failed.isCutOff });
   const { rejection, isFree = false } = facts.verdict;
   const report = { neverStarted: failed.neverStarted, ...rejection };
   if (next !== "retry") {

@@ -1,6 +1,9 @@
 /** Describes a failed attempt by what its stream has shown. */
+
+import { CUT_OFF_AFTER } from "#core/errors/attempt-codes";
 import type { AttemptFailure } from "#core/model/index";
 import type { AttemptOutcome } from "../attempt/attempt.ts";
+import { ENDED_EARLY } from "../attempt/failure-cause.ts";
 import type { AttemptStream } from "../execution/attempt-stream.ts";
 import type { JudgedFailure } from "../limits/unbilled-failures.ts";
 
@@ -9,6 +12,8 @@ export const UNREACHABLE = "RT0010";
 const JOURNAL_MISMATCH = "RT0016";
 /** A handler that fails later than this may have given up on a step that ran. */
 const REPLAY_MS_MAX = 2_000;
+/** The shortest common timeout is Bun's, which fires after 8 to 12 s. */
+const HOST_TIMEOUT_MS_MIN = 7_000;
 
 export interface FailedAttempt {
   /**
@@ -28,6 +33,8 @@ export interface FailedAttempt {
   readonly idle?: JudgedFailure["idle"];
   /** Set if the attempt has ended as it does when its worker crashes. */
   readonly cut?: "after-response" | "before-response" | "at-proxy" | undefined;
+  /** True if a timeout of a proxy or host may have ended it. That changes only what Stet says. */
+  readonly isCutOff?: boolean;
   readonly durationMs?: number;
   readonly hasProgress?: boolean;
   /** True if a step ran, and the SDK has not said how it ended. */
@@ -46,9 +53,11 @@ export function examineFailure(
   const idle = hasProgress ? undefined : findIdleness(cause, durationMs);
   const isSilent = cause.documentedCode !== HANDLER_ERROR && idle === undefined;
   const hasRun = stream.hasHead && !neverStarted && stream.gatewayStatus === undefined;
+  const isCutOff = durationMs >= HOST_TIMEOUT_MS_MIN && endsAsByTimeout(stream, cause);
   return {
     origin: originOf(stream, cause),
-    cause,
+    cause: isCutOff ? explainCutOff(cause, durationMs) : cause,
+    isCutOff,
     neverStarted,
     retryDelayMs,
     idle,
@@ -79,6 +88,17 @@ function cutOf({ errorCode, gatewayStatus, hasHead }: AttemptStream): FailedAtte
   const isCut = ["CONNECTION_LOST", "STREAM_RESET", "CONNECT_FAILED"].includes(errorCode ?? "");
   if (!isCut) return undefined;
   return hasHead ? "after-response" : "before-response";
+}
+
+/** A timeout shows as a proxy's status, a closed connection, or a response that just ends. */
+function endsAsByTimeout(stream: AttemptStream, cause: AttemptFailure): boolean {
+  if (stream.neverStarted || stream.isAwaiting) return false;
+  return stream.hasTimeoutStatus || cause === ENDED_EARLY || cutOf(stream) !== undefined;
+}
+
+function explainCutOff(cause: AttemptFailure, durationMs: number): AttemptFailure {
+  const message = `${cause.failure.message}. ${CUT_OFF_AFTER} ${Math.round(durationMs / 1_000)} s`;
+  return { ...cause, failure: { ...cause.failure, message } };
 }
 
 /** An SDK runs no step before the end of its replay, and names a step that has failed. */

@@ -22,6 +22,7 @@ describe("the request", () => {
       ["accept", "application/vnd.restate.invocation.v7"],
       ["x-restate-cluster-name", "test-cluster"],
       ["x-extra", "1"],
+      ["stet-keep-alive", "1"],
       ["x-restate-invocation-id", id],
       ["x-restate-service-key", "k%2F1"],
       ["traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"],
@@ -39,7 +40,14 @@ describe("the request", () => {
   });
 
   test.each([
-    ["a deployment", {}, [["x-gateway", "key"]]],
+    [
+      "a deployment",
+      {},
+      [
+        ["x-gateway", "key"],
+        ["stet-keep-alive", "1"],
+      ],
+    ],
     ["no built-in deployment, which would pass them to webhooks", { isBuiltIn: true }, []],
   ] as const)("carries the node's headers to %s", (_, deployment, expected) => {
     const headers = [

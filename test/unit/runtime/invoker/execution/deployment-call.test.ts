@@ -9,18 +9,27 @@ import { DEPLOYMENT, FakeSchema, SERVICE } from "../fake-node.ts";
 import { ID, type Some } from "../parts.ts";
 
 const HEARTBEAT = "stet-heartbeat: for dp_1a";
+const KEEP_ALIVE = "stet-keep-alive: 1";
 
 test.each<[Some<AttemptRequestInfo>, string[]]>([
-  [{ number: 1, lostCount: 0 }, [HEARTBEAT]],
-  [{ number: 2, lostCount: 1 }, [HEARTBEAT, "stet-attempt: 2", "stet-lost-attempts: 1"]],
+  [{ number: 1, lostCount: 0 }, [HEARTBEAT, KEEP_ALIVE]],
+  [
+    { number: 2, lostCount: 1 },
+    [HEARTBEAT, KEEP_ALIVE, "stet-attempt: 2", "stet-failed-attempts: 0", "stet-lost-attempts: 1"],
+  ],
   [{ number: 2, deployment: { isBuiltIn: true } }, []],
   [
     { deployment: { additionalHeaders: [["stet-heartbeat", new Secret("own")]] } },
-    ["stet-heartbeat: own"],
+    ["stet-heartbeat: own", KEEP_ALIVE],
   ],
+  [{ deployment: { lambda: {} } }, [HEARTBEAT]],
   [
     { refusedPermits: { names: ["inv_a.12"], failure: { message: "é", metadata: [["a", "b"]] } } },
-    [HEARTBEAT, 'stet-refused-permits: {"permits":[12],"message":"\\u00e9","metadata":{"a":"b"}}'],
+    [
+      HEARTBEAT,
+      KEEP_ALIVE,
+      'stet-refused-permits: {"permits":[12],"message":"\\u00e9","metadata":{"a":"b"}}',
+    ],
   ],
 ])("an attempt with %j has the headers %j", (info, expected) => {
   const builder = new AttemptRequestBuilder({
