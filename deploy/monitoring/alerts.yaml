@@ -43,6 +43,14 @@ groups:
         annotations:
           summary: "Events for {{ $labels.destination }} have become dead letters"
           description: "stet events dead-letters list {{ $labels.destination }} shows why"
+      # As above. If a handler's terminal errors are ordinary answers, silence it by its labels.
+      - alert: StetInvocationsFailed
+        expr: |-
+          increase(stet_invocations_ended_total{outcome="failed"}[15m]) > 0
+          or (stet_invocations_ended_total{outcome="failed"} > 0 unless stet_invocations_ended_total{outcome="failed"} offset 15m)
+        labels: { severity: warning }
+        annotations:
+          summary: "Calls of {{ $labels.service }}/{{ $labels.handler }} have failed for good"
       # As above. A node that has just started counts the steps that its last stop cut off.
       - alert: StetStepsCutOffByStop
         expr: |-

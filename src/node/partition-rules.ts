@@ -24,6 +24,7 @@ import {
 import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import { findIneffectiveMetadata } from "#runtime/schema/metadata-warnings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
+import { appRules } from "#runtime/schema/service-flow";
 import { toolCatalogueOf } from "#runtime/schema/tools";
 
 interface RuleContext {
@@ -43,8 +44,8 @@ export function rulesFromDocument(
 }
 
 /**
- * Returns the rules that `stet.concurrency` and `stet.rate` declare, except where an operator has a
- * rule with the same pattern.
+ * Returns the rules that `stet.concurrency`, `stet.rate` and `stet.app-concurrency` declare, except
+ * where an operator has a rule with the same pattern.
  */
 export function limitRulesFromMetadata(
   document: RuleDocument,
@@ -52,7 +53,8 @@ export function limitRulesFromMetadata(
 ): readonly LimitRule[] {
   if (schema.allowsFlow?.() === false) return [];
   const taken = new Set(document.rules.map(({ pattern }) => pattern));
-  return impliedRules(schema.callableServices()).filter(({ pattern }) => !taken.has(pattern));
+  const implied = [...impliedRules(schema.callableServices()), ...appRules(schema.appBounds)];
+  return implied.filter(({ pattern }) => !taken.has(pattern));
 }
 
 /**
@@ -66,7 +68,7 @@ export function buildWaitsFeatureRule(
   format: number,
   released: Iterable<string> = [],
 ): PartitionRule {
-  const handlerLimits = constantHandlerLimits(schema.callableServices());
+  const handlerLimits = constantHandlerLimits(schema.callableServices(), schema.appBounds);
   return {
     kind: "waits",
     handlerLimits,

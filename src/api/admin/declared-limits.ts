@@ -1,10 +1,11 @@
+import { APP_CONCURRENCY_METADATA } from "#runtime/schema/app-bound";
 import { impliedRules, type SchemaSnapshot, type StoredService } from "#runtime/schema/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import type { AdminServices } from "./admin-services.ts";
 import { type RuleServices, requireRulesApplied } from "./routes/rules.ts";
 
 /**
- * Waits until the partitions apply these services' `stet.concurrency`, `stet.rate`,
+ * Waits until the partitions apply these services' `stet.concurrency`, `stet.rate`, bound,
  * `stet.expires-after` and `stet.index`, so that the settings hold for the first calls too.
  *
  * @param before the registry before the change, so that the removal of an expiry setting is awaited
@@ -26,7 +27,9 @@ export async function awaitServiceSettingsApplied(
     // then removed the expiry from the registry, but the partitions may not have applied that yet.
     return expiresAfterMs || fields.length > 0 || service.options.expires_after !== undefined;
   });
-  if (tendsObjects || impliedRules(declaring).length > 0) await requireRulesApplied(awaitLimits);
+  const hasBound = declaring.some(({ metadata }) => metadata?.[APP_CONCURRENCY_METADATA]);
+  if (tendsObjects || hasBound || impliedRules(declaring).length > 0)
+    await requireRulesApplied(awaitLimits);
 }
 
 /**

@@ -25,7 +25,7 @@ export function displayStateOf(
     case "suspended":
       return "waiting";
     case "completed":
-      return endOf(status);
+      return endStateOf(status);
     case "invoked":
       if (attempt?.phase === "backing-off" || attempt?.isFailing === true) return "failing";
       if (attempt === undefined || attempt.phase === "ready") return "queued";
@@ -55,7 +55,10 @@ export function restateStatusOf(
  */
 const ENDED_CODE = 409;
 
-function endOf({ result, wasCancelled }: CompletedStatus): InvocationDisplayState {
+export function endStateOf({
+  result,
+  wasCancelled,
+}: Pick<CompletedStatus, "result" | "wasCancelled">): InvocationDisplayState {
   if (result.kind === "success") return "succeeded";
   if (wasCancelled !== undefined) return wasCancelled ? "cancelled" : "failed";
   // `wasCancelled` is missing if the invocation was killed, or was ended by an older version. Infer

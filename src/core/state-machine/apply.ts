@@ -25,7 +25,6 @@ import { applyResumeInvocation } from "./commands/resume-invocation.ts";
 import { applyRewindTimes } from "./commands/rewind-times.ts";
 import { applyObjectMaintenance } from "./commands/tend-objects.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
-import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
 import { applyReviewClaims } from "./flow-control/claim-review.ts";
 import { applyChangeLevel } from "./flow-control/coordinator/change-level.ts";
@@ -57,11 +56,15 @@ export interface LogRecordPosition {
 export function apply(
   state: PartitionState,
   record: LogRecord,
-  { position, effects }: { readonly position: LogRecordPosition; readonly effects: Effect[] },
+  {
+    position,
+    effects,
+    ends,
+  }: { readonly position: LogRecordPosition } & Pick<Turn, "effects" | "ends">,
 ): void {
   const loopback: OutboxMessage[] = [];
   const { logIndex, epoch } = position;
-  const turn: Turn = { state, nowMs: record.timeMs, logIndex, epoch, effects, loopback };
+  const turn: Turn = { state, nowMs: record.timeMs, logIndex, epoch, effects, ends, loopback };
   const { command } = record;
   if (replyIfRepeated(turn, command)) return;
   const limitsDue = state.limits.order.firstDue;

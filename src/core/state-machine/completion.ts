@@ -167,8 +167,9 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
 }
 
 function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocation = ending): void {
-  const { id, status, result, isRefused } = ending;
+  const { id, status, result, wasCancelled, isRefused } = ending;
   const { metadata, sinks } = status;
+  turn.ends?.push({ target: metadata.target, result, wasCancelled, isRefused });
   // Detach the invocation from its streams before callers get the result, since a caller may then
   // open its own writer on the same stream.
   if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
@@ -243,6 +244,7 @@ export function completeUnstarted(
   // new inherits those of the original's journal.
   if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
   appendCompletionToFeed(turn, id, metadata, result);
+  turn.ends?.push({ target: metadata.target, result, wasCancelled: undefined, isRefused });
   sendEndEvents(turn, { id, status, result });
   leaveQueue(turn, id, status);
   // Even a call that never ran may hold permits: a restarted invocation inherits those of the

@@ -127,3 +127,4 @@ export {
 export { REPLY_RETENTION_MS } from "./repeated-request.ts";
 export { isFutureResolved } from "./resolve-future.ts";
 export type { ScheduleWakeUp } from "./schedules.ts";
+export type { CountedEnd } from "./turn.ts";

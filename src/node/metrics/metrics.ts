@@ -7,6 +7,7 @@ import type { Conditions } from "#core/conditions/condition-table";
 import type { Metrics } from "#platform/telemetry/index";
 import type { AttemptMode, InvokerObserver } from "#runtime/invoker/index";
 import type { PartitionMetrics, RoutingObserver } from "#runtime/partition/index";
+import { endCounter } from "./ended-invocations.ts";
 import { commandLabel, effectLabel, journalEntryLabel, raftGroupLabel } from "./metric-labels.ts";
 
 const MS_PER_SECOND = 1_000;
@@ -159,6 +160,7 @@ export function partitionMetrics(
     onShuffled: (id, count) => shuffled(id).add(count),
     onRequest: (id, status) => requests(status)(id).add(),
     onLimitRefused,
+    onEnded: endCounter(partition),
     onExpired: (service) => expired(service).add(),
     onReplicaStarted: (id) => partition.starts.with(`${id}`).add(),
     onReplicaStopped: (id, type) => partition.stops.with(`${id}`, type).add(),

@@ -17,6 +17,7 @@ export function sharedLimitMatcher(schema: SchemaView): IsSharedLimit {
       patterns.add(templateToGlob(first));
     }
   }
+  for (const { pattern } of schema.appBounds?.values() ?? []) patterns.add(pattern);
   const all = [...patterns];
   return (name) => all.some((pattern) => matchesWildcard(pattern, name));
 }

@@ -24,7 +24,7 @@ import type {
 import type { AttemptResult, FailureAction } from "./invoker-observer.ts";
 import type { InvocationLimits } from "./limits/invocation-limits.ts";
 import type { IntrusiveQueue } from "./queues/intrusive-queue.ts";
-import type { SlotWaiter } from "./queues/slot-quota.ts";
+import type { AppSlots, SlotWaiter } from "./queues/slot-quota.ts";
 import { DEFAULT_RETRY_POLICY } from "./retries/retry-policy.ts";
 import type { RetryQueue } from "./retries/retry-queue.ts";
 
@@ -95,6 +95,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** The monotonic time of a retry's first message that was no failure, for `RetryWindow`. */
   answeredAtMs: number | undefined;
 
+  /** The slots of an app, if the invocation holds or awaits one of those. */
+  app: AppSlots | undefined;
   /** Flow control state. Undefined unless the invocation is under a limit. */
   limits: InvocationLimits | undefined;
   /**

@@ -159,6 +159,8 @@ export interface InvokerHost {
   ): void;
   /** Whether a rule may limit the calls of a target, so that their retries need a grant. */
   isLimited(target: InvocationTarget): boolean;
+  /** Returns the concurrency that the partition's rules allow at a limit, if any rule applies. */
+  concurrencyOf?(path: string): number | undefined;
   /** Whether the format lets retries wait in the store. Otherwise the invoker keeps them all. */
   storesRetries?(): boolean;
   /**

@@ -41,6 +41,7 @@ import type { InvokerOptions } from "./invoker-options.ts";
 import { InvocationLimits } from "./limits/invocation-limits.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
+import { appSlotsNameOf, appSlotsOf } from "./queues/app-slots.ts";
 import { countWorkByDeployment } from "./queues/deployment-work.ts";
 import { IntrusiveQueue } from "./queues/intrusive-queue.ts";
 import { SlotPreemption } from "./queues/slot-preemption.ts";
@@ -102,7 +103,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.stored = new StoredQueues({
       limits: this.#limits,
       clock: options.clock,
-      countReady: (service) => quota.waitingOf(service),
+      countReady: (service) => quota.waitingOf(service, appSlotsNameOf(options.schema(), service)),
       countHeld: (service) => this.retries.countHeld(service),
     });
     this.carried = new CarriedStreams(options.scheduler, this.#abandoned);
@@ -198,6 +199,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   review(host: InvokerHost): void {
     for (const active of this.#invocations.values().filter((each) => each.host === host)) {
       if (active.holdsSlot && this.#isLimited(active)) this.#limitPreemption.watch(active);
+      this.#quota.resize(active.app && appSlotsOf(this.#options.schema(), active));
       const late = lateRetryReportOf(active);
       if (late !== undefined) this.#leaveWith(active, late);
     }
@@ -245,6 +247,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     }
     active.phase = "ready";
     if (this.#options.tracer !== undefined) active.readyAtMs = this.#options.clock.monotonicMs();
+    active.app = appSlotsOf(this.#options.schema(), active);
     this.#quota.acquire(active);
     this.#preemption.onAcquired();
   }
@@ -581,7 +584,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #releaseSlot(active: ActiveInvocation): void {
     this.#limitPreemption.unwatch(active);
     this.#observer.onSlotReleased?.();
-    this.#quota.release(active.service);
+    this.#quota.release(active.app?.name ?? active.service);
   }
 
   #find(invocationId: InvocationId, token: HandoverToken): ActiveInvocation | undefined {

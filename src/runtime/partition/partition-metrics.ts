@@ -1,6 +1,6 @@
 import type { Summary } from "#base/metric";
 import { hasCode } from "#core/errors/index";
-import type { Command, Effect } from "#core/state-machine/index";
+import type { Command, CountedEnd, Effect } from "#core/state-machine/index";
 
 /** Outcome of a request to a partition, as a metric label. The values are Restate's. */
 export type PartitionRequestOutcome = "completed" | "routing_error" | "overloaded_error";
@@ -8,6 +8,8 @@ export type PartitionRequestOutcome = "completed" | "routing_error" | "overloade
 /** Hooks through which partitions report metrics. They run synchronously and must be cheap. */
 export interface PartitionMetrics {
   onApplied(kind: Command["kind"], isLeader: boolean, durationMs: number): void;
+  /** Called when a leader has applied the end of an invocation. */
+  onEnded(end: CountedEnd): void;
   /** Called when a leader has seen the state of an object expire. */
   onExpired(service: string): void;
   /** Called when a leader has carried out an effect of an applied log record. */

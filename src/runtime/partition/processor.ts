@@ -10,6 +10,7 @@ import {
   apply,
   type Command,
   type CommandOf,
+  type CountedEnd,
   type Effect,
   type LogRecord,
 } from "#core/state-machine/index";
@@ -126,6 +127,7 @@ export class PartitionProcessor implements StateMachine {
   #isClosed = false;
   #isQuarantined = false;
   #effects: Effect[] = [];
+  readonly #ends: CountedEnd[] = [];
   #applied: (() => void)[] = [];
 
   constructor(options: ProcessorOptions) {
@@ -415,11 +417,13 @@ export class PartitionProcessor implements StateMachine {
       try {
         store.begin(index);
         const position = { logIndex: index, epoch: term };
-        apply(store, record, { position, effects: this.#effects });
+        const ends = this.isLeader ? this.#ends : undefined;
+        apply(store, record, { position, effects: this.#effects, ends });
       } catch (error) {
         store.rollBackRecord();
         trace?.rollBack();
         this.#effects.length = effectCount;
+        this.#ends.length = 0;
         const missing = store.missingOf(error);
         if (missing === undefined || loads >= LOADS_PER_RECORD_MAX) throw error;
         this.#dispatch();
@@ -469,6 +473,7 @@ export class PartitionProcessor implements StateMachine {
     const { metrics } = services;
     const nowMs = services.clock.monotonicMs();
     metrics.onApplied(kind, this.isLeader, nowMs - startMs);
+    for (let end = this.#ends.pop(); end; end = this.#ends.pop()) metrics.onEnded(end);
     const { appendedTypes } = store;
     for (let type = appendedTypes.pop(); type !== undefined; type = appendedTypes.pop()) {
       if (this.isLeader) metrics.onJournalEntry(type);

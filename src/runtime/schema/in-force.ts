@@ -16,10 +16,12 @@ import {
   printTemplate,
 } from "./limit-rules.ts";
 import { objectSettingsOf } from "./object-settings.ts";
+import type { FlowRule } from "./rule-document.ts";
 import { counted, inWords, listRuleLimits, present } from "./rule-words.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
 import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
+import type { AppBound } from "./types.ts";
 
 const SINGLETONS = {
   join: "a new call gets the result of the unfinished one",
@@ -50,6 +52,24 @@ export function describeEffectiveSettings(
         .map((text) => ({ subject: `${service.name}/${name}`, text })),
     ),
   ];
+}
+
+/** All services of an app get the same words, so a registration prints them once. */
+export function describeAppBound(
+  bound: AppBound | undefined,
+  rules: ReadonlyMap<string, FlowRule> | undefined,
+): readonly MetadataEffect[] {
+  if (bound === undefined) return [];
+  const { pattern, concurrency } = bound;
+  const rule = rules?.get(pattern);
+  // The pattern names a service, which a client that sees no rules may not know.
+  const other = rules === undefined ? "a rule" : `the rule ${pattern}`;
+  const text =
+    rule === undefined
+      ? `at most ${counted(concurrency, "call")} at a time ` +
+        `(the mount's option concurrency, or ${other}, changes that)`
+      : `${other} replaces the mount's concurrency${rule.disabled ? ", and is disabled" : ""}`;
+  return [{ subject: "App", text }];
 }
 
 function describeObjects(service: StoredService): readonly string[] {

@@ -7,6 +7,7 @@ import { templateToGlob } from "./limit-rules.ts";
 import type { StoredService } from "./schema-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { handlerFlowOf } from "./service-flow.ts";
+import type { AppBound } from "./types.ts";
 
 /** One place where a service names a limit. */
 interface NamedLimit {
@@ -22,13 +23,18 @@ interface NamedLimit {
 const known = new WeakMap<SchemaSnapshot, LimitScopes>();
 
 export function limitScopesOf(schema: SchemaSnapshot): LimitScopes {
-  const scopes = known.get(schema) ?? findLimitScopes(schema.callableServices());
+  const scopes =
+    known.get(schema) ?? findLimitScopes(schema.callableServices(), schema.appBounds.values());
   known.set(schema, scopes);
   return scopes;
 }
 
-export function findLimitScopes(services: readonly StoredService[]): LimitScopes {
+export function findLimitScopes(
+  services: readonly StoredService[],
+  bounds: Iterable<AppBound> = [],
+): LimitScopes {
   const named = services.flatMap((service) => [...ofHandlers(service), ...ofRules(service)]);
+  for (const { pattern } of bounds) named.push({ first: pattern, second: "other" });
   const firstParts = (limits: readonly NamedLimit[]) =>
     [...new Set(limits.map(({ first }) => first))].sort();
   const filledBy = (kind: NamedLimit["second"]) =>

@@ -11,6 +11,7 @@ import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import { TOOL_METADATA, TOOL_ONCE_METADATA } from "#core/model/tools";
 import { suggestKey } from "#platform/config/suggestion";
+import { APP_CONCURRENCY_METADATA } from "./app-bound.ts";
 import type { ServiceRevision } from "./latest-services.ts";
 import { printLimitTemplate } from "./limit-rules.ts";
 import { objectSettingsOf, objectSettingText } from "./object-settings.ts";
@@ -28,6 +29,7 @@ export const KNOWN_METADATA_NAMES: readonly string[] = [
   ABOUT_METADATA,
   TOOL_METADATA,
   TOOL_ONCE_METADATA,
+  APP_CONCURRENCY_METADATA,
 ];
 /**
  * Matches `stet.*` names, including those with the wrong case or another separator than the dot.
@@ -37,6 +39,7 @@ const OUR_NAME = /^\s*stet[._:/ -]/i;
 const OTHER_WORDS: readonly (readonly [RegExp, string])[] = [
   [/^on.?expir/, OBJECT_METADATA.on_expiry],
   [/expir|ttl/, OBJECT_METADATA.expires_after],
+  [/^app.?concurren/, APP_CONCURRENCY_METADATA],
   [/concurren|parallel/, "stet.concurrency"],
   [/^rate|throttl/, "stet.rate"],
   [/^ind(?:ex|ic)/, OBJECT_METADATA.index],

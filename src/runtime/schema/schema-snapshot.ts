@@ -1,6 +1,7 @@
 import type { DeploymentId } from "#core/model/index";
 import type { HandlerContractLookups } from "#core/model/json/contract-path";
 import { AcceptedCallsSchemaView } from "./accepted-calls.ts";
+import { findAppBounds } from "./app-bound.ts";
 import { bindFlowToContract, type ServiceContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
 import { latestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
@@ -8,7 +9,7 @@ import { isReleaseRunning, type Release } from "./release.ts";
 import { resolveHandler } from "./resolve.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
 import type { ReleaseSplit } from "./split.ts";
-import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
+import type { AppBound, ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
 
 /** A service revision whose handlers are resolved lazily, on the first lookup. */
 class ResolvedService implements ServiceRevision {
@@ -83,6 +84,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly allowsLibraryOrder: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
+  readonly appBounds: ReadonlyMap<string, AppBound>;
   /** Undefined if no service has a contract. */
   readonly contracts: ServiceContracts;
   /**
@@ -127,6 +129,7 @@ export class SchemaSnapshot implements SchemaView {
     this.#addDeployments();
     this.splitOf = this.#candidates.size === 0 ? undefined : this.#findSplit;
     this.#serviceNames = [...this.#latest.keys()];
+    this.appBounds = findAppBounds(this.latestRevisions());
     this.#builtIn = builtIn;
     for (const deployment of builtIn) {
       const entry = entryOf(deployment, defaults);

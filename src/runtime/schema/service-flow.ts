@@ -16,10 +16,12 @@ import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import type { HandlerLimit } from "#core/state-machine/flow-control/wait-rule";
 import type { LimitRule } from "#core/state-machine/index";
+import { countsForApp, findAppBoundProblems } from "./app-bound.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { findScopeProblems, SCOPE_METADATA } from "./scope-rule.ts";
 import { findDeclaredRuleProblems } from "./service-rules.ts";
+import type { AppBound } from "./types.ts";
 
 /**
  * Compiles the flow control settings of a handler. Earlier versions stored metadata without
@@ -102,19 +104,43 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
   });
 }
 
+/** Returns a rule for each app, and one that keeps rules for all scopes off its handlers. */
+export function appRules(bounds: ReadonlyMap<string, AppBound>): LimitRule[] {
+  const flow = readFlowSettings({});
+  return [...new Set(bounds.values())].flatMap(({ pattern, concurrency }): LimitRule[] => [
+    { kind: "limit", pattern, concurrency, flow },
+    { kind: "limit", pattern: `${pattern}/*`, concurrency: UNLIMITED_CONCURRENCY, flow },
+  ]);
+}
+
 /**
  * Returns the handlers whose limit reads nothing from the call, such as a limit that
- * `stet.concurrency` implies.
+ * `stet.concurrency` implies. A handler without a limit gets a level of its app's bound, so the
+ * handlers of an app take turns.
  */
-export function constantHandlerLimits(services: readonly StoredService[]): HandlerLimit[] {
+export function constantHandlerLimits(
+  services: readonly StoredService[],
+  bounds: ReadonlyMap<string, AppBound>,
+): HandlerLimit[] {
   return services.flatMap((service) =>
     service.handlers.flatMap((handler) => {
-      const limit = handlerFlowOf(service, handler)?.limit;
+      const limit = handlerFlowOf(service, handler)?.limit ?? appLimitOf(service, handler, bounds);
       if (limit === undefined || limit.flat().some((part) => typeof part !== "string")) return [];
       const path = limit.map((parts) => parts.join("")).join("/");
       return { service: service.name, handler: handler.name, path };
     }),
   );
+}
+
+function appLimitOf(
+  { name, type }: StoredService,
+  handler: StoredHandler,
+  bounds: ReadonlyMap<string, AppBound>,
+): HandlerFlow["limit"] {
+  const bound = bounds.get(name);
+  if (bound === undefined || !countsForApp({ serviceType: type, handlerType: handler.type }))
+    return;
+  return [[bound.pattern], [nameToLimitComponent(`${name}.${handler.name}`)]];
 }
 
 /**
@@ -134,7 +160,7 @@ export function findServiceMetadataProblems(service: StoredService): readonly st
       found.add(`stet.${field} of the ${where} is wrong: ${problem}`);
     });
   }
-  return [...found, ...findDeclaredRuleProblems(service)];
+  return [...found, ...findDeclaredRuleProblems(service), ...findAppBoundProblems(service)];
 }
 
 /**

@@ -3,8 +3,9 @@
  * and notices show.
  */
 import type { ServiceMetadataReport } from "#core/api-types/registry";
+import { findAppBounds } from "./app-bound.ts";
 import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
-import { describeEffectiveSettings } from "./in-force.ts";
+import { describeAppBound, describeEffectiveSettings } from "./in-force.ts";
 import { canaryDeploymentsOf, newestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
 import { LimitRuleMatcher } from "./limit-rules.ts";
 import { findAmbiguousTemplateFields, findIneffectiveMetadata } from "./metadata-warnings.ts";
@@ -13,6 +14,7 @@ import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { findServiceMetadataProblems } from "./service-flow.ts";
 import { describeDeclaredRules } from "./service-rules.ts";
 import { toolCatalogueOf } from "./tools.ts";
+import type { AppBound } from "./types.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
 
 const WARNINGS_MAX = 50;
@@ -32,6 +34,7 @@ export class ServiceMetadataReports {
   readonly #rules: LimitRuleMatcher | undefined;
   /** The stored rules by their patterns. */
   readonly #stored: ReadonlyMap<string, FlowRule> | undefined;
+  readonly #bounds: ReadonlyMap<string, AppBound>;
   readonly unmatched: readonly UnmatchedLimit[];
 
   /**
@@ -45,7 +48,9 @@ export class ServiceMetadataReports {
   ) {
     this.#snapshot = snapshot;
     const all = [...snapshot.latestRevisions(), ...planned];
-    const services = [...new Map(all.map(({ service }) => [service.name, service])).values()];
+    const latest = [...new Map(all.map((each) => [each.service.name, each])).values()];
+    const services = latest.map(({ service }) => service);
+    this.#bounds = findAppBounds(latest);
     this.#rules = rules && new LimitRuleMatcher(services, rules);
     this.#stored = rules && new Map(rules.map((rule) => [rule.pattern, rule]));
     const canaries = canaryDeploymentsOf(snapshot.document).flatMap((each) => each.services);
@@ -62,6 +67,7 @@ export class ServiceMetadataReports {
     const isInForce = this.#snapshot.allowsFlow?.() !== false;
     const inForce = isInForce
       ? [
+          ...describeAppBound(this.#bounds.get(service.name), this.#stored),
           ...describeEffectiveSettings(service, this.#rules),
           ...describeDeclaredRules(service, this.#stored),
         ]

@@ -165,6 +165,8 @@ export interface SchemaView {
    * code that evaluates templates can reach it.
    */
   readonly onUnreadable?: ((value: MissingTemplateValue) => void) | undefined;
+  /** The bounds of the latest revisions, by service. The services of one app share the object. */
+  readonly appBounds?: ReadonlyMap<string, AppBound>;
   /** Changes with every change of the registry; caches key on it. */
   readonly version: number;
   /**
@@ -172,4 +174,10 @@ export interface SchemaView {
    * These calls still find their handler there. If omitted, they use this view.
    */
   readonly forAcceptedCalls?: SchemaView | undefined;
+}
+
+/** The most calls that an app takes at a time, unless an operator has a rule with this pattern. */
+export interface AppBound {
+  readonly pattern: string;
+  readonly concurrency: number;
 }

@@ -29,6 +29,23 @@ tests:
         eval_time: 10m
         exp_alerts: []
 
+  - name: the first failed call of a handler raises an alert, and a cancelled one does not
+    interval: 1m
+    input_series:
+      - series: stet_invocations_ended_total{service="Mail", handler="send", outcome="failed"}
+        values: _x2 1x30
+      - series: stet_invocations_ended_total{service="Mail", handler="send", outcome="cancelled"}
+        values: 0+1x32
+    alert_rule_test:
+      - alertname: StetInvocationsFailed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, service: Mail, handler: send, outcome: failed }
+            exp_annotations: { summary: Calls of Mail/send have failed for good }
+      - alertname: StetInvocationsFailed
+        eval_time: 20m
+        exp_alerts: []
+
   - name: a node that says that its disk is full, and one that is gone
     interval: 15s
     input_series:

@@ -16,7 +16,7 @@ import {
   servingRevisions,
 } from "#runtime/schema/index";
 import type { RuleDeclaration } from "#runtime/schema/rule-sets";
-import { impliedRules } from "#runtime/schema/service-flow";
+import { appRules, impliedRules } from "#runtime/schema/service-flow";
 import { mergeDeclaredRules } from "#runtime/schema/service-rules";
 import { invalidField } from "../admin-error.ts";
 import { queryBooleanSchema } from "../request-body.ts";
@@ -336,13 +336,15 @@ const listImpliedRules = route({
   path: "/stet/implied-rules",
   operationId: "list_implied_rules",
   access: "read",
-  summary: "List the limits of stet.concurrency and stet.rate that no rule replaces",
+  summary: "List the limits of stet.concurrency, stet.rate and apps that no rule replaces",
   replies: { 200: "Each with the pattern of the rule that would replace it" },
   records: "nothing",
 
   async handle(_request, { rules, registry }) {
     const taken = new Set(rules.view().rules.map(({ pattern }) => pattern));
-    const implied = impliedRules(registry.view().callableServices())
+    const schema = registry.view();
+    const ofApps = appRules(schema.appBounds).filter(({ pattern }) => !pattern.endsWith("/*"));
+    const implied = [...impliedRules(schema.callableServices()), ...ofApps]
       .filter(({ pattern }) => !taken.has(pattern))
       .map(({ pattern, concurrency, flow }) => ({
         pattern,

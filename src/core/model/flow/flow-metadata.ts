@@ -286,7 +286,7 @@ export function parsePriority(text: string): ParseResult<number> {
   return wrong(`it must be a whole number from ${min} (urgent) to ${max}`);
 }
 
-function parseConcurrency(text: string): ParseResult<number> {
+export function parseConcurrency(text: string): ParseResult<number> {
   const value = parseWholeNumber(text) ?? 0;
   if (value >= 1 && value <= CONCURRENCY_MAX) return { ok: true, value };
   return wrong(`it must be a whole number from 1 to ${CONCURRENCY_MAX}`);

@@ -59,6 +59,13 @@ function leaderFamilies(registry: MetricRegistry) {
       "Messages from invocations to other partitions that have arrived.",
       ["partition"],
     ),
+    endedInvocations: registry.counter(
+      "stet_invocations_ended_total",
+      "Invocations that have ended in the partitions that this node leads: succeeded, failed, " +
+        "cancelled, killed, or refused by a limit or group. Handlers beyond 399 count as other. " +
+        "A change of leader may miss a few.",
+      ["service", "handler", "outcome"],
+    ),
     expiredObjects: registry.counter(
       "stet_objects_expired_total",
       "Objects whose state has expired, in the partitions that this node leads.",

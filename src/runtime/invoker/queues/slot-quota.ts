@@ -1,10 +1,18 @@
 import type { WatchedQueue } from "#base/watched-queue";
 import { IntrusiveQueue, type IntrusiveQueueItem } from "./intrusive-queue.ts";
 
+/** The services of an app count as one service of this name, within which handlers take turns. */
+export interface AppSlots {
+  readonly name: string;
+  readonly slotsMax: number | undefined;
+  readonly line: string;
+}
+
 /** An invocation that waits for a slot. */
 export interface SlotWaiter extends IntrusiveQueueItem<SlotWaiter> {
   readonly service: string;
   readonly partitionId: number;
+  readonly app?: AppSlots | undefined;
   /**
    * Called when the slot is granted. The invocation must later free it with `SlotQuota.release`,
    * exactly once.
@@ -22,13 +30,15 @@ const FREE_SLOT_MULTIPLE = 63;
 /** The slots that one service holds, and its queues. */
 interface Share {
   readonly service: string;
+  /** An app's last known bound. Its queue keeps it if a deploy renames or removes the bound. */
+  slotsMax: number | undefined;
   usedCount: number;
   waitingCount: number;
   /** True while the service is in the round-robin queue `#turns`. */
   hasTurn: boolean;
-  /** One queue per partition with waiting invocations, in round-robin order. */
+  /** One queue per partition, or handler of an app, with waiting invocations, in turn. */
   readonly lines: IntrusiveQueue<SlotWaiter>[];
-  readonly byPartition: Map<number, IntrusiveQueue<SlotWaiter>>;
+  readonly byKey: Map<number | string, IntrusiveQueue<SlotWaiter>>;
 }
 
 /**
@@ -76,8 +86,18 @@ export class SlotQuota implements WatchedQueue {
     return count;
   }
 
-  waitingOf(service: string): number {
-    return this.#waitingCount === 0 ? 0 : (this.#shares.get(service)?.waitingCount ?? 0);
+  /** Counts the waiting invocations of a service, and all those of its app. */
+  waitingOf(service: string, app = ""): number {
+    if (this.#waitingCount === 0) return 0;
+    const [own, shared] = [this.#shares.get(service), this.#shares.get(app)];
+    return (own?.waitingCount ?? 0) + (shared?.waitingCount ?? 0);
+  }
+
+  /** Follows a change of an app's bound. */
+  resize(app: AppSlots | undefined): void {
+    if (app === undefined || this.#shareOf(app.name).slotsMax === app.slotsMax) return;
+    this.#shareOf(app.name).slotsMax = app.slotsMax;
+    this.wake();
   }
 
   get hasLostWakeUp(): boolean {
@@ -86,7 +106,8 @@ export class SlotQuota implements WatchedQueue {
 
   /** Starts `waiting` immediately if a slot is available to it, and otherwise queues it. */
   acquire(waiting: SlotWaiter): void {
-    const share = this.#shareOf(waiting.service);
+    const share = this.#shareOf(waiting.app?.name ?? waiting.service);
+    share.slotsMax = waiting.app?.slotsMax;
     if (this.#waitingCount > 0 || this.#isHandingOut || !this.#mayStart(share)) {
       this.#enqueue(share, waiting);
       this.wake();
@@ -98,7 +119,7 @@ export class SlotQuota implements WatchedQueue {
     if (this.#waitingCount > 0) this.wake();
   }
 
-  /** Frees a slot of a service. */
+  /** Frees a slot of a service or an app. */
   release(service: string): void {
     this.#shareOf(service).usedCount--;
     this.#usedCount--;
@@ -109,7 +130,7 @@ export class SlotQuota implements WatchedQueue {
   abandon(waiting: SlotWaiter): void {
     if (waiting.line === undefined) return;
     waiting.line.remove(waiting);
-    this.#shareOf(waiting.service).waitingCount--;
+    this.#shareOf(waiting.app?.name ?? waiting.service).waitingCount--;
     this.#waitingCount--;
   }
 
@@ -118,19 +139,20 @@ export class SlotQuota implements WatchedQueue {
     if (share === undefined) {
       share = {
         service,
+        slotsMax: undefined,
         usedCount: 0,
         waitingCount: 0,
         hasTurn: false,
         lines: [],
-        byPartition: new Map(),
+        byKey: new Map(),
       };
       this.#shares.set(service, share);
     }
     return share;
   }
 
-  #isAtLimit({ service, usedCount }: Share): boolean {
-    return usedCount >= (this.#slotsMaxOf(service) ?? Number.POSITIVE_INFINITY);
+  #isAtLimit({ service, slotsMax, usedCount }: Share): boolean {
+    return usedCount >= (slotsMax ?? this.#slotsMaxOf(service) ?? Number.POSITIVE_INFINITY);
   }
 
   #mayStart(share: Share): boolean {
@@ -146,11 +168,11 @@ export class SlotQuota implements WatchedQueue {
   }
 
   #enqueue(share: Share, waiting: SlotWaiter): void {
-    const { partitionId } = waiting;
-    let line = share.byPartition.get(partitionId);
+    const key = waiting.app?.line ?? waiting.partitionId;
+    let line = share.byKey.get(key);
     if (line === undefined) {
       line = new IntrusiveQueue();
-      share.byPartition.set(partitionId, line);
+      share.byKey.set(key, line);
     }
     if (line.count === 0 && !share.lines.includes(line)) share.lines.push(line);
     this.#giveTurn(share);

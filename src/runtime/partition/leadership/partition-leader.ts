@@ -19,7 +19,7 @@ import type {
   PartitionRule,
   RequestId,
 } from "#core/state-machine/index";
-import { isTargetLimited } from "#core/state-machine/index";
+import { isTargetLimited, matchingRule } from "#core/state-machine/index";
 import type {
   AttemptInput,
   EagerState,
@@ -392,6 +392,10 @@ export class PartitionLeader implements InvokerHost {
 
   isLimited(target: InvocationTarget): boolean {
     return isTargetLimited(this.#options.store.rules(), target);
+  }
+
+  concurrencyOf(path: string): number | undefined {
+    return matchingRule(this.#options.store.rules(), path)?.concurrency;
   }
 
   storesRetries(): boolean {
