@@ -3,7 +3,7 @@ import type { FailedAttempt, InvocationView } from "#core/api-types/views";
 import { groupAttempts } from "./attempts.ts";
 import { formatDuration, oneLine } from "./format.ts";
 import { printTarget } from "./read-steps.ts";
-import { type Step, shownValueOf } from "./step.ts";
+import { numberSteps, type Step, shownValueOf } from "./step.ts";
 
 const NAME_MAX = 48;
 const VALUE_MAX = 120;
@@ -16,9 +16,10 @@ interface KnownSteps {
 }
 
 export function printRun(run: InvocationView, { steps, attempts, next }: KnownSteps): string {
+  const numbers = numberSteps(steps);
   const rows = steps
     .filter(({ index }) => next === null || index < next)
-    .map((step) => rowOf(step, Date.parse(run.created_at)));
+    .map((step) => [`${numbers.get(step) ?? ""}`, ...rowOf(step, Date.parse(run.created_at))]);
   const all = [["", "step", "after", "took", "result"], ...rows];
   const widths = [0, 1, 2, 3].map((column) => {
     return Math.max(...all.map((cells) => cells[column]?.length ?? 0));
@@ -46,10 +47,9 @@ export function printRun(run: InvocationView, { steps, attempts, next }: KnownSt
 }
 
 function rowOf(step: Step, sinceMs: number): readonly string[] {
-  const { index, kind, name, startMs, endMs, failure } = step;
+  const { kind, name, startMs, endMs, failure } = step;
   const value = failure ?? shownValueOf(step)?.text ?? "";
   return [
-    String(index),
     oneLine(`${kind} ${name}`.trim(), NAME_MAX),
     formatDuration(startMs - sinceMs),
     endMs === undefined ? "open" : formatDuration(endMs - startMs),

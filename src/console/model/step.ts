@@ -86,6 +86,23 @@ export function shownValueOf({ kind, endMs, input, result }: Step): Payload | un
   return result ?? (endMs === undefined || kind === "call" || kind === "send" ? undefined : input);
 }
 
+/** The input, the output and what arrives from outside have rows, but are no steps of a handler. */
+export function isOwnStep({ kind }: Step): boolean {
+  return kind !== "input" && kind !== "output" && kind !== "signal" && kind !== "cancel";
+}
+
+/**
+ * Numbers a run's steps from 1. Their indexes have gaps, since results are journal entries too.
+ * @param gapAt the index from which rows are missing, so that later ones have no known number
+ */
+export function numberSteps(
+  steps: readonly Step[],
+  gapAt?: number | null,
+): ReadonlyMap<Step, number> {
+  const known = steps.filter((step) => isOwnStep(step) && step.index < (gapAt ?? Infinity));
+  return new Map(known.map((step, position) => [step, position + 1]));
+}
+
 /** Decodes bytes as UTF-8 text, or prints them in hexadecimal if they are not valid UTF-8. */
 export function bytesToTextOrHex(bytes: Uint8Array): string {
   try {

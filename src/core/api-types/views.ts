@@ -94,7 +94,7 @@ export interface InvocationView extends TargetView {
   readonly next_try_at: string | null;
   /** The failure of the last attempt, or of the invocation itself. */
   readonly failure: FailureView | null;
-  /** The number of recorded steps, or 0 if the journal is not retained. */
+  /** The number of recorded steps with input and output, or 0 if the journal is not retained. */
   readonly step_count: number;
   /** The number of entries in the journal. A leader of an earlier version leaves it out. */
   readonly journal_length?: number;

@@ -158,7 +158,7 @@ export const TENANT_DEEDS: readonly Deed<Tenants>[] = [
     async run(page, { runs }, ui) {
       await page.goto(`${ui}invocations/${runs.answered}`);
       await page.getByRole("grid").getByText("write the reply").click();
-      await says(page, "The timeout of step 22 never ended");
+      await says(page, "The timeout of “Refund order 7?” never ended");
       await page.getByRole("grid").getByText("ask the model").click();
       await press(page, "Run again from here…");
       await says(page, "5 steps will run again: ask the model, check the policy, Refund order 7?");

@@ -40,9 +40,9 @@ test("a run as text has its sentence, failures and steps in columns", () => {
     `accepted ${AT}`,
     "failed 2 times: refused",
     "",
-    "    step           after  took  result",
-    ' 0  input           0 ms  0 ms  "o-1"',
-    '12  run call bank   0 ms  open  "o-1"',
+    "   step           after  took  result",
+    '   input           0 ms  0 ms  "o-1"',
+    '1  run call bank   0 ms  open  "o-1"',
     "",
   ]);
 });

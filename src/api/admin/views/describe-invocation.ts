@@ -88,11 +88,11 @@ function describeState(invocation: DescribedInvocation, { nowMs, holder }: Sente
   const { state, waiting_for: waits, step_count: steps } = invocation;
   const [first] = waits;
   switch (state) {
-    case "succeeded":
-      return [
-        strong("Finished"),
-        plain(` after ${tookOf(invocation)}, ${formatCountWithNoun(steps, "step")}.`),
-      ];
+    case "succeeded": {
+      // The count includes the input and the output.
+      const taken = steps > 2 ? `, ${formatCountWithNoun(steps - 2, "step")}` : "";
+      return [strong("Finished"), plain(` after ${tookOf(invocation)}${taken}.`)];
+    }
     case "cancelled":
     case "killed":
       return [strong(state === "killed" ? "Killed" : "Cancelled"), plain(afterOf(invocation))];
@@ -289,6 +289,6 @@ function describeRunning(invocation: DescribedInvocation, nowMs: number): Parts 
     ...at,
     plain(" for "),
     began,
-    plain(`, ${formatCountWithNoun(steps, "step")} so far.`),
+    plain(steps > 1 ? `, ${formatCountWithNoun(steps - 1, "step")} so far.` : "."),
   ];
 }

@@ -106,7 +106,6 @@ export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
           )}
           {cause !== undefined && !cause.stalled && (
             <>
-              <dt>Affects</dt>
               <Affected cause={cause} />
               <Detail name="Trend">{describeTrend(cause)}</Detail>
             </>
@@ -137,17 +136,21 @@ function Affected({ cause: { show: words, count } }: { readonly cause: ProblemCa
     listInvocations({ show: words, limit: AFFECTED_SHOWN, about: true }, signal);
   const list = useResource(words, load, () => AFFECTED_EVERY_MS).state.value.value;
   const rows = list?.invocations ?? [];
+  if (rows.length === 0) return null;
   return (
-    <dd class="users">
-      {rows.map((row) => (
-        <a key={row.id} class="tag" href={linkTo(["invocations", row.id])}>
-          {oneLine(nameOfRun(row), 32)}
-        </a>
-      ))}
-      {list !== undefined && count > rows.length && (
-        <span class="soft">and&nbsp;{formatCount(count - rows.length)}&nbsp;more</span>
-      )}
-    </dd>
+    <>
+      <dt>Affects</dt>
+      <dd class="users">
+        {rows.map((row) => (
+          <a key={row.id} class="tag" href={linkTo(["invocations", row.id])}>
+            {oneLine(nameOfRun(row), 32)}
+          </a>
+        ))}
+        {count > rows.length && (
+          <span class="soft">and&nbsp;{formatCount(count - rows.length)}&nbsp;more</span>
+        )}
+      </dd>
+    </>
   );
 }
 

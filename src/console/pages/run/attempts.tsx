@@ -1,13 +1,10 @@
 import type { FailedAttempt } from "#core/api-types/views";
 import { type AttemptGroup, groupAttempts } from "../../model/attempts.ts";
 import { counted, escapeInvisible, formatDuration } from "../../model/format.ts";
+import { readStackTrace } from "../../model/stack-trace.ts";
 import { now } from "../../parts/time.tsx";
 
-/**
- * Matches stack frames of libraries and of the runtime, which are dimmed because the bug is rarely
- * there.
- */
-const FOREIGN_FRAME = /node_modules|\(?node:|site-packages|\/usr\/|<anonymous>/;
+const FRAMES_SHOWN = 5;
 
 /** Lists failed attempts, the newest first, with consecutive equal failures grouped. */
 export function FailedAttemptList({ attempts }: { readonly attempts: readonly FailedAttempt[] }) {
@@ -19,7 +16,7 @@ export function FailedAttemptList({ attempts }: { readonly attempts: readonly Fa
           <p class="why users">{escapeInvisible(attempt.summary)}</p>
           <p class="excerpt users">{escapeInvisible(attempt.message)}</p>
           <p class="small soft">{whenOf(attempt)}</p>
-          {attempt.stack !== null && <Stack stack={attempt.stack} />}
+          {attempt.stack && <Stack stack={attempt.stack} />}
         </div>
       ))}
     </section>
@@ -31,17 +28,19 @@ function whenOf({ count, lastMs, firstMs }: AttemptGroup): string {
   return count === 1 ? last : `${count} times in ${formatDuration(lastMs - firstMs)}, last ${last}`;
 }
 
+/** Shows the user's frames of the error and of each cause. The others are one click away. */
 function Stack({ stack }: { readonly stack: string }) {
-  const frames = stack.split("\n").filter((line) => /^\s*(?:at |File )/.test(line));
-  if (frames.length === 0) return null;
+  const lines = readStackTrace(stack).flatMap(({ title, ownFrames }, depth) => {
+    const frames = ownFrames.slice(0, FRAMES_SHOWN);
+    return depth === 0 ? frames : [`Caused by: ${title}`, ...frames];
+  });
   return (
-    <pre class="stack users">
-      {frames.map((frame, index) => (
-        <span key={index} class={FOREIGN_FRAME.test(frame) ? "soft" : ""}>
-          {escapeInvisible(frame.trim())}
-          {"\n"}
-        </span>
-      ))}
-    </pre>
+    <>
+      {lines.length > 0 && <pre class="stack own users">{escapeInvisible(lines.join("\n"))}</pre>}
+      <details>
+        <summary class="small soft">Whole stack trace</summary>
+        <pre class="stack users">{escapeInvisible(stack)}</pre>
+      </details>
+    </>
   );
 }

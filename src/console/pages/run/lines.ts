@@ -6,7 +6,7 @@ import type { FailedAttempt, WaitingFor } from "#core/api-types/views";
 import { countsAtStartOf } from "#core/fan-outs/fan-outs";
 import { stepAsOf } from "../../model/moments.ts";
 import { printTarget } from "../../model/read-steps.ts";
-import type { Step } from "../../model/step.ts";
+import { numberSteps, type Step } from "../../model/step.ts";
 import { partsOf } from "../../model/step-parts.ts";
 
 export interface StepLine {
@@ -17,6 +17,7 @@ export interface StepLine {
   readonly depth: number;
   /** Identifies the row in URLs. */
   readonly id: string;
+  readonly number?: number | undefined;
   readonly kind: string;
   readonly name: string;
   /** The step's state, which selects its icon. Undefined for a step that is only expected. */
@@ -39,6 +40,8 @@ interface Known {
   readonly runId: string;
   readonly depth?: number;
   readonly steps: readonly Step[];
+  /** The index from which the steps of a very long journal are incomplete. */
+  readonly gapAt?: number | null;
   readonly waits: readonly WaitingFor[];
   /** The steps expected next, taken from an earlier run of the same handler. */
   readonly next: readonly Step[];
@@ -66,6 +69,7 @@ export function buildStepLines(known: Known): StepLine[] {
     rowOf(wait.kind === "awakeable" ? wait.awakeable : wait.step_index);
   const waitsAt = Map.groupBy(waits, rowOfWait);
   const indexes = new Set(waits.length === 0 ? [] : steps.map(({ index }) => index));
+  const numbers = numberSteps(steps, known.gapAt);
   const happened = steps.map((step): StepLine => {
     const failed = attemptsAt.get(step.index) ?? NONE;
     const own = waitsAt.get(step.index);
@@ -73,6 +77,7 @@ export function buildStepLines(known: Known): StepLine[] {
       runId,
       depth,
       id: idOf(String(step.index)),
+      number: numbers.get(step),
       kind: step.kind,
       name: step.name,
       state: stateOf(step, failed.length),

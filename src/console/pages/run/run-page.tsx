@@ -8,8 +8,9 @@ import { useShortcuts } from "../../frame/keys.ts";
 import { currentView, goBack, linkTo, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { counted, formatCount } from "../../model/format.ts";
-import type { Step } from "../../model/step.ts";
+import { isOwnStep, type Step } from "../../model/step.ts";
 import { groupSteps } from "../../model/step-groups.ts";
+import { partsOf } from "../../model/step-parts.ts";
 import { findUsualStepTiming } from "../../model/usual.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { CompareTable, NO_RUN_TO_COMPARE } from "./compare-table.tsx";
@@ -80,7 +81,7 @@ function Run({ run, journal, example }: Pick<StepsProps, "run" | "journal" | "ex
         </p>
       )}
       {grouped !== steps && !query.has("flames") && other === null && (
-        <RawSwitch run={run} grouped={grouped} />
+        <RawSwitch grouped={grouped} />
       )}
       <div class="run-body">
         {hasNoSteps ? null : query.has("flames") ? (
@@ -182,11 +183,13 @@ function Steps({ run, journal, grouped, example, usual, travel }: StepsProps) {
 }
 
 /** Says how the rows relate to the run's count of steps, and switches between the two. */
-function RawSwitch({ run, grouped }: Pick<StepsProps, "run" | "grouped">) {
+function RawSwitch({ grouped }: Pick<StepsProps, "grouped">) {
   const isRaw = currentView.value.query.has("raw");
   const flip = () => updateUrlQuery({ raw: isRaw ? undefined : "yes" });
   useShortcuts([{ key: "e", does: "every step as it is recorded, or joined", run: flip }]);
-  const counts = `${counted(run.step_count, "step")} in ${counted(grouped.length, "row")}`;
+  const rows = grouped.filter(isOwnStep);
+  const steps = rows.flatMap(partsOf).filter(isOwnStep);
+  const counts = `${counted(steps.length, "step")} in ${counted(rows.length, "row")}`;
   return (
     <p class="small soft raw-switch">
       {isRaw

@@ -90,8 +90,9 @@ function unfinishedBefore({ step, steps }: StepActionsProps): string | undefined
   for (const row of steps) {
     const open = partsOf(row).find(({ index, endMs }) => index < step.index && !endMs);
     if (open === undefined) continue;
-    const what = open === row.group?.approval?.timer ? "The timeout of step" : "Step";
-    return `${what} ${row.index} never ended, so a new run can begin there at the latest`;
+    const what = open === row.group?.approval?.timer ? "The timeout of" : "The step";
+    const name = oneLine(row.name || row.kind, 40);
+    return `${what} “${name}” never ended, so a new run can begin there at the latest`;
   }
   return undefined;
 }

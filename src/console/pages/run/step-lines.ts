@@ -26,7 +26,7 @@ export function useStepLines(
   steps: readonly Step[],
   example: readonly Step[] | undefined,
 ) {
-  const { attempts } = journal;
+  const { attempts, next: gapAt } = journal;
   const { query } = currentView.value;
   const isRaw = query.has("raw");
   const onlyFailed = query.has("failed");
@@ -41,8 +41,8 @@ export function useStepLines(
     const following = followingIn(isRaw ? earlier : groupSteps(earlier, undefined), journal.steps);
     const next = isRaw ? following : foldExpectedFanOuts(following);
     const { id: runId, waiting_for: waits } = run;
-    const all = buildStepLines({ runId, steps, waits, next, attempts, words, onlyFailed });
-    return isRaw ? all : foldFanOuts(all, run, !isFiltered && journal.next === null);
+    const all = buildStepLines({ runId, steps, gapAt, waits, next, attempts, words, onlyFailed });
+    return isRaw ? all : foldFanOuts(all, run, !isFiltered && gapAt === null);
   }, [run, steps, attempts, example, words, onlyFailed, isRaw]);
   const lines = useMemo(() => {
     const show = (rows: readonly StepLine[]) => showItems(rows, unfoldedId, revealedId);

@@ -94,12 +94,15 @@ export function StepPanel({ run, line, steps, usual, ...props }: StepPanelProps)
   );
 }
 
-function statusOf({ step, wait, state, items }: StepLine): string {
+function statusOf({ step, wait, state, items, number }: StepLine): string {
   if (items !== undefined) return `${counted(items.length, "step")} in parallel`;
   if (step === undefined) return wait === undefined ? "Has not begun" : "What it waits for";
-  if (state === undefined || step.endMs === undefined) return `Step ${step.index}, no result yet`;
+  // Commands take the index of the entry.
+  const name =
+    number === undefined ? `Entry ${step.index}` : `Step ${number} (entry ${step.index})`;
+  if (state === undefined || step.endMs === undefined) return `${name}, no result yet`;
   const isOwnCode = step.kind === "run" || step.kind === "stream";
-  return `Step ${step.index}, recorded${isOwnCode ? ": it never runs again" : ""}`;
+  return `${name}, recorded${isOwnCode ? ": it never runs again" : ""}`;
 }
 
 interface TimesProps extends Pick<StepPanelProps, "usual"> {

@@ -61,7 +61,7 @@ export function StepRow(props: StepRowProps) {
   const linkToStream = depth === 0 ? props.linkToStream : undefined;
   return (
     <>
-      <span class="number small soft">{step?.index}</span>
+      <span class="number small soft">{line.number}</span>
       <span
         class={`step ${then.state === undefined ? "expected" : ""}`}
         style={{ paddingLeft: `${(depth + (line.fanOutId ? 1 : 0)) * INDENT_PIXELS}px` }}
