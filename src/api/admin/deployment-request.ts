@@ -41,7 +41,8 @@ export const requireReplayFlagSchema = z
   .boolean()
   .default(false)
   .describe(
-    "Change nothing unless recorded calls take the same steps with this code. " +
+    "Change nothing unless unfinished calls take the same steps with this code. " +
+      "The check runs their code outside steps again. " +
       "`skipped_calls` in the response names those that were not checked",
   );
 

@@ -42,7 +42,7 @@ export function nameOfRun({
 }: ListedInvocation): string {
   if (field !== undefined) return `${field.name} ${field.value}`;
   // Do not name a queued run by its object's key, which all runs in that queue share.
-  if (key !== null && state !== "queued") return key;
+  if (key && state !== "queued") return key;
   const [first] = input ? parsePayloadNameValues(input) : [];
   return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();
 }

@@ -162,9 +162,7 @@ test("stet registers a function, and the replay check and serdes reach it", asyn
   await call("Orders/a/order/send", 86_400_000);
   const query = "SELECT journal_size FROM sys_invocation WHERE target = 'Orders/a/order'";
   // The journal has its input, the step with its result, and the sleep.
-  await expect
-    .poll(async () => (await ask("POST /query", { query })).json["rows"])
-    .toEqual([{ journal_size: 4 }]);
+  await expect.poll(() => rows(query)).toEqual([{ journal_size: 4 }]);
   const [listed, replayed, refused] = await Promise.all([
     stet("deployments", "list"),
     stet("replay", "--deployment", functionArn("New"), ...role),

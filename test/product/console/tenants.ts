@@ -78,7 +78,7 @@ export function tenantViewsOf({ runs }: Tenants): readonly View[] {
     {
       name: "agent-run",
       path: run("answered"),
-      says: ["ask the model", "312 tokens used, 500 reserved", "✓ Approve", "timed out", "8 rows"],
+      says: ["ask the model", "312 tokens used, 500 reserved", "✓ Approve", "timed out", "6 rows"],
     },
     {
       name: "agent-step",

@@ -6,7 +6,7 @@ import type { NodeOptions } from "#node/options";
 import type { NodeWorld } from "#node/world";
 import type { StetConfiguration } from "#platform/config/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { ConditionRegistry, createMetrics } from "#platform/telemetry/index";
+import { ConditionRegistry, createMetrics, type Metrics } from "#platform/telemetry/index";
 import type { DigestReport, PartitionHost } from "#runtime/partition/index";
 import { SimDisk } from "../sim-disk.ts";
 import type { SimNetwork } from "../sim-network.ts";
@@ -76,6 +76,7 @@ export interface ServerRun {
   readonly process: SimProcess;
   readonly ports: SimPorts;
   readonly conditions: ConditionRegistry;
+  readonly metrics: Metrics;
   engine: SimEngine | undefined;
   /** The engine as the node sees it, with its values uncompressed. */
   store?: KeyValueEngine;
@@ -185,6 +186,13 @@ export class SimServer {
       process,
       ports: new SimPorts(this.machine),
       conditions: new ConditionRegistry({ clock, scheduler, logger }),
+      metrics: createMetrics({
+        clusterName: "simulated",
+        nodeName: this.name,
+        version: "1",
+        // Watching the process takes a real timer, which would outlive the simulation.
+        watchesProcess: false,
+      }),
       engine: undefined,
       node: undefined,
       isStopping: false,
@@ -297,11 +305,7 @@ export class SimServer {
       }),
       world: this.#worldOf(run),
       logger,
-      // Watching the process takes a real timer, which would outlive the simulation.
-      metrics: createMetrics({
-        ...{ clusterName: "simulated", nodeName: name, version: "1" },
-        watchesProcess: false,
-      }),
+      metrics: run.metrics,
       conditions: run.conditions,
       version: "1",
       tuning: {

@@ -133,3 +133,11 @@ test("equal failures in a row are counted, the newest first", () => {
   ]);
   expect(groups[1]?.lastMs).toBe(epochMs + 9);
 });
+
+test.each([
+  [{}, [undefined, 1, 2, 3, 4]],
+  [{ onlyFailed: true }, [2, 3]],
+  [{ gapAt: 5 }, [undefined, 1, 2, undefined, undefined]],
+])("with %j, the rows have the numbers %j", (change, numbers) => {
+  expect(buildStepLines({ ...known, ...change }).map(({ number }) => number)).toEqual(numbers);
+});

@@ -5,6 +5,7 @@ import { moveInvocationsBack } from "../../api/releases.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
+import { ReplayNotice } from "./replay-check.tsx";
 
 /** The number of example runs shown for each outcome that needs attention. */
 const EXAMPLES_MAX = 5;
@@ -78,6 +79,7 @@ export function MoveRunsAfterRollback({ from, count, onChange }: MoveBackProps) 
             warning={warning}
             run={walk({})}
           />
+          <ReplayNotice />
         </>
       )}
       {count > 0 && progress.value?.groups["kept-paused"] !== undefined && (

@@ -51,3 +51,14 @@ test("the reason of a queued call ends before its waiting time, whatever its lim
     "Waits for a slot of “a, since b”: the only one is taken",
   );
 });
+
+test.each([
+  ["succeeded", 2, "Finished after 5 s."],
+  ["succeeded", 3, "Finished after 5 s, 1 step."],
+  ["running", 1, "Running for 5 s."],
+  ["running", 2, "Running for 5 s, 1 step so far."],
+])("a call in the state %s with %i commands reads %j", (state, step_count, sentence) => {
+  const ended_at = state === "running" ? null : "2026-01-01T00:00:05Z";
+
+  expect(rowOf({ state, step_count, ended_at }).sentence).toBe(sentence);
+});
