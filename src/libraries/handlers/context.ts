@@ -5,17 +5,18 @@ import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
 import { type FanOutOptions, fanOut, type ItemResult, type Task } from "./fan-out.ts";
+import { Job, type JobSettings } from "./job.ts";
 import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
 import { readBudget } from "./permits.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
-import { Rounds } from "./rounds.ts";
 import { Scheduler } from "./scheduler.ts";
 import { isMock } from "./sdk-internals.ts";
 import { limitedStep, type PlainStep, plainStep, type StepOptions } from "./steps.ts";
 import { openStream, type Stream } from "./streams.ts";
+import { sleepDuration } from "./times.ts";
 
 /**
  * Steps, approvals and callbacks begin when they are awaited. `Promise.all`, `Promise.race` and
@@ -70,22 +71,35 @@ export interface Features<Tenant = string> {
   ): Promise<Budget | undefined>;
 }
 
+/** Sleeps for a duration, or until a time. If that has passed, the handler goes on. */
+type Sleep = (end: Date | restate.Duration | number, name?: string) => restate.RestatePromise<void>;
+
 type State = restate.TypedState;
 type Untyped = restate.UntypedState;
 
-export interface Context<Tenant = string> extends restate.Context, Features<Tenant> {}
+export interface Context<Tenant = string> extends restate.Context, Features<Tenant> {
+  sleep: Sleep;
+}
 export interface ObjectContext<TState extends State = Untyped, Tenant = string>
   extends restate.ObjectContext<TState>,
-    Features<Tenant> {}
+    Features<Tenant> {
+  sleep: Sleep;
+}
 export interface ObjectSharedContext<TState extends State = Untyped, Tenant = string>
   extends restate.ObjectSharedContext<TState>,
-    Features<Tenant> {}
+    Features<Tenant> {
+  sleep: Sleep;
+}
 export interface WorkflowContext<TState extends State = Untyped, Tenant = string>
   extends restate.WorkflowContext<TState>,
-    Features<Tenant> {}
+    Features<Tenant> {
+  sleep: Sleep;
+}
 export interface WorkflowSharedContext<TState extends State = Untyped, Tenant = string>
   extends restate.WorkflowSharedContext<TState>,
-    Features<Tenant> {}
+    Features<Tenant> {
+  sleep: Sleep;
+}
 
 /** Each attempt has one loop, also if a process has loaded two copies of the library. */
 const EXTENSION = Symbol.for("stet-library.extension");
@@ -97,26 +111,33 @@ type Extended = { [EXTENSION]?: object };
 /** Adds the features of Stet to a plain context of the SDK, and lets both wait side by side. */
 export function extend<Plain extends restate.Context>(
   context: Plain,
-): Plain & Features<string | undefined> {
+): Plain & Features<string | undefined> & { sleep: Sleep } {
   if (isMock(context)) return createExtension(context, new Scheduler()) as never;
-  return ((context as Extended)[EXTENSION] ?? attach(context, new Rounds(context))) as never;
+  return ((context as Extended)[EXTENSION] ?? attach(context, new Job(context))) as never;
 }
 
 /** Runs a handler of the library with its context. */
-export function host<T>(context: restate.Context, handler: (context: never) => Promise<T>) {
+export function host<T>(
+  context: restate.Context,
+  handler: (context: never) => Promise<T>,
+  settings: JobSettings,
+) {
   // Another handler may call this one as a function, with its own context.
   if (isMock(context) || EXTENSION in context) return handler(extend(context) as never);
-  const rounds = new Rounds(context);
-  return rounds.host(() => handler(attach(context, rounds) as never));
+  const job = new Job(context, settings);
+  return job.host(() => handler(attach(context, job) as never));
 }
 
-function attach(context: restate.Context & Extended, rounds: Rounds): object {
-  context[EXTENSION] = createExtension(context, new Scheduler(rounds));
+function attach(context: restate.Context & Extended, job: Job): object {
+  context[EXTENSION] = createExtension(context, new Scheduler(job));
   return context[EXTENSION];
 }
 
 function createExtension(context: restate.Context, scheduler: Scheduler): object {
-  const features = createFeatures(context, scheduler);
+  const features = Object.assign(
+    createFeatures(context, scheduler),
+    scheduler.job && createOverrides(context, scheduler.job),
+  );
   return new Proxy(context, {
     get(_, name, extension: object) {
       if (name === EXTENSION) return extension;
@@ -131,6 +152,19 @@ function createExtension(context: restate.Context, scheduler: Scheduler): object
   });
 }
 
+/** These replace methods of the SDK, and write the same entries. */
+function createOverrides(context: restate.Context, job: Job) {
+  type Action = () => unknown;
+  return {
+    sleep: (end: Date | number, name?: string) => context.sleep(sleepDuration(end), name),
+    run(first: string | Action, action?: Action, options?: object) {
+      if (typeof first === "string") return job.run(first, action as Action, options);
+      if (action) throw new TypeError("context.run needs a name before an action with options");
+      return job.run("", first);
+    },
+  };
+}
+
 function createFeatures(
   context: restate.Context,
   scheduler: Scheduler,
@@ -140,17 +174,22 @@ function createFeatures(
     step<T>(name: string, action: PlainStep<T>["action"], given?: object) {
       const { serde, ...options }: { serde?: restate.Serde<T> } = given ?? {};
       const watch = scheduler.rounds?.branches.watch(name, serde === undefined);
-      const step = { name, action: sorting(context, { name, action }, options), serde };
+      const wrapped = { name, action: scheduler.around<Required<StepRun>, T>(name, action) };
+      const step = {
+        name,
+        action: sorting<Required<StepRun>, T>(context, wrapped, options),
+        serde,
+      };
       const create = (run: RunStep) => plainStep(context, step, watch?.(run) ?? run);
       return scheduler.step<never>(limitedStep(context, scheduler, options, create), options);
     },
     async stoppable(body) {
-      const { rounds } = scheduler;
+      const { job, rounds } = scheduler;
       const cancellations = rounds?.cancellations;
       const requireGoing = (): void => {
         if (rounds?.cancellations !== cancellations) throw new CancelledError();
       };
-      const inner = createExtension(context, new Scheduler(rounds, requireGoing));
+      const inner = createExtension(context, new Scheduler(job, requireGoing));
       try {
         return await body(inner as never);
       } finally {
@@ -159,8 +198,8 @@ function createFeatures(
     },
     fanOut: (task, items, options) => fanOut(context, task, items, options),
     stream: (name) => openStream(context, scheduler, name),
-    approval: (options) => scheduler.schedule(approval(context, options)),
-    callback: (options) => scheduler.schedule(callback(context, options)),
+    approval: (options) => scheduler.schedule(approval(context, options, scheduler.job)),
+    callback: (options) => scheduler.schedule(callback(context, options, scheduler.job)),
     list({ name }, { allScopes, ...query } = {}) {
       const call = listCall(name, { ...(query as ListQuery), all_scopes: allScopes });
       return scheduler.track(context.genericCall<object, never>(call));

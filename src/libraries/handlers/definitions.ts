@@ -1,31 +1,21 @@
 /** Defines services, objects and workflows of the SDK from typed options. */
 import * as restate from "@restatedev/restate-sdk/fetch";
-import { ORDER_METADATA } from "#core/model/library-order";
-import { declaredToolOf } from "#core/model/tools";
-import {
-  type Context,
-  type Features,
-  host,
-  type ObjectContext,
-  type WorkflowContext,
-  type WorkflowSharedContext,
+import type {
+  Context,
+  Features,
+  ObjectContext,
+  WorkflowContext,
+  WorkflowSharedContext,
 } from "./context.ts";
-import { type InputSchema, inputSerdeOf } from "./input.ts";
+import type { InputSchema } from "./input.ts";
+import type { JobOptions } from "./job-options.ts";
 import type { Indexed } from "./lists.ts";
-import {
-  type CallOptions,
-  metadataOfHandler,
-  type Needs,
-  type ScopeRule,
-  serviceMetadata,
-  type ToolOption,
-} from "./metadata.ts";
+import type { CallOptions, Needs, ScopeRule, ToolOption } from "./metadata.ts";
+import type { FailureOption } from "./on-failure.ts";
 import type { IndexField, IndexValues } from "./paths.ts";
-import { ORDER } from "./rounds.ts";
 import type { ScheduleOption } from "./schedule.ts";
-import { requireKnownSdk } from "./sdk-internals.ts";
+import { type Handler, type SdkParts, toSdk, withOptions } from "./sdk-definition.ts";
 
-type Handler<TContext> = (context: TContext, input: never) => Promise<unknown>;
 /** Keeps the compiler from inferring a handler's input from the place where the handler is used. */
 type Given<Input> = [Input] extends [infer Parameters extends unknown[]] ? Parameters : never;
 type TenantOf<Scope> =
@@ -40,17 +30,10 @@ interface WorkflowHandlers<TState extends restate.TypedState, Tenant> {
   }["shared"];
 }
 
-/** The parts of a definition that the SDK gets as they are. */
-interface SdkParts<Options> {
-  readonly description?: string;
-  readonly metadata?: Readonly<Record<string, string>>;
-  /** The SDK's options, such as `ingressPrivate` and `retryPolicy`. */
-  readonly options?: Options;
-}
-
 export type HandlerOptions<Input, Output, Unit extends string> = CallOptions<Input, Output, Unit> &
   SdkParts<Omit<restate.ObjectHandlerOpts<Input, Output>, "description" | "metadata">> &
   ToolOption &
+  JobOptions &
   ScheduleOption<Input> &
   NoInfer<SchemaIsFor<Input>>;
 
@@ -75,6 +58,7 @@ type Definition<Name, Handlers, Scope, Unit extends string, Options> = {
   readonly scope?: Scope;
   readonly handlers: Handlers;
 } & CallOptions<never, never, Unit> &
+  JobOptions &
   SdkParts<Options>;
 
 declare const STATE: unique symbol;
@@ -155,8 +139,12 @@ export function handler<
   Parsed,
   Input extends [input?: unknown] = [input: Parsed],
   Unit extends string = never,
+  // If `onFailure` took `Input`, the compiler would settle that before it has seen the action.
+  Failed = Parsed,
 >(
-  options: HandlerOptions<Input[0], Output, Unit> & InputOption<Parsed>,
+  options: HandlerOptions<Input[0], Output, Unit> &
+    InputOption<Parsed> &
+    FailureOption<NoInfer<TContext>, Failed>,
   action: (context: TContext, ...input: Input) => Promise<Output>,
 ): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
 export function handler(options: object, action: Handler<never>): unknown {
@@ -176,68 +164,14 @@ export function shared<
   Parsed,
   Input extends [input?: unknown] = [input: Parsed],
   Unit extends string = never,
+  Failed = Parsed,
 >(
-  options: HandlerOptions<Input[0], Output, Unit> & InputOption<Parsed>,
+  options: HandlerOptions<Input[0], Output, Unit> &
+    InputOption<Parsed> &
+    FailureOption<NoInfer<ReadOnly<TContext>>, Failed>,
   action: (context: ReadOnly<TContext>, ...input: Input) => Promise<Output>,
 ): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
 export function shared(first: object, second?: Handler<never>): unknown {
   const [options, action] = second === undefined ? [{}, first as Handler<never>] : [first, second];
   return withOptions({ action, options, isShared: true });
-}
-
-interface HandlerParts {
-  readonly action: Handler<never>;
-  readonly options: SdkParts<{ readonly input?: restate.Serde<unknown> }> & InputOption<unknown>;
-  readonly isShared: boolean;
-}
-
-const handlerParts = new WeakMap<object, HandlerParts>();
-
-/** Returns a placeholder that `toSdk` replaces. In a plain service, its options would be lost. */
-function withOptions(parts: HandlerParts) {
-  const placeholder = () => {
-    throw new TypeError("stet.handler and stet.shared need stet.service, object or workflow");
-  };
-  handlerParts.set(placeholder, parts);
-  return placeholder;
-}
-
-interface AnyDefinition extends SdkParts<object>, StateOptions<unknown, string> {
-  readonly name: string;
-  readonly scope?: ScopeRule;
-  readonly handlers: Record<string, Handler<never>>;
-}
-
-type SdkWrapper = (options: object, action: never) => unknown;
-
-/** @param wrapperOf selects the SDK's function for the kind of a handler */
-function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) => SdkWrapper) {
-  requireKnownSdk();
-  const { name, handlers, state: _, scope = "confined", ...rest } = definition as AnyDefinition;
-  const { description, metadata, options, ...own } = rest;
-  const wrapped = Object.entries(handlers).map(([handlerName, given]) => {
-    // A handler that the SDK has wrapped carries its options under a symbol, and stays as it is.
-    if (Object.getOwnPropertySymbols(given).length > 0) return [handlerName, given];
-    const parts = handlerParts.get(given) ?? { action: given, options: {}, isShared: false };
-    const run = (context: restate.Context, input: never) =>
-      host(context, (extended) => parts.action(extended, input));
-    const sdkOptions = toSdkOptions(parts, `The handler ${name}/${handlerName}`);
-    return [handlerName, wrapperOf(handlerName, parts.isShared)(sdkOptions, run as never)];
-  });
-  return {
-    name,
-    handlers: Object.fromEntries(wrapped),
-    description,
-    metadata: { ...metadata, ...serviceMetadata({ ...own, scope }, `The service ${name}`) },
-    options,
-  } as never;
-}
-
-function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {
-  const { description, metadata: plain, options, input: schema, ...own } = given;
-  const metadata = { ...plain, ...metadataOfHandler(own, owner), [ORDER_METADATA]: ORDER };
-  const isTool = declaredToolOf(metadata) !== undefined;
-  const takesInput = action.length > 1;
-  const input = inputSerdeOf({ schema, serde: options?.input, isTool, takesInput }, owner);
-  return { ...options, ...(input && { input }), description, metadata };
 }

@@ -9,6 +9,7 @@ import { errorMessage } from "#base/error-message";
 import { JSON_SERDE, JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import { printDuration, refuseUnknown } from "./checks.ts";
+import type { Job } from "./job.ts";
 
 /** A question with a link for each answer. Whoever has a link can give that answer. */
 export interface ApprovalRequest<Choice extends string = string> {
@@ -47,6 +48,7 @@ export interface CallbackOptions<T> {
 export function* approval<Choice extends string>(
   context: Context,
   { title, choices, timeout, send, show, ...others }: ApprovalOptions<Choice>,
+  job?: Job,
 ): Operation<Choice | undefined> {
   refuseUnknown(others, "An approval");
   if ((send ?? show) === undefined || choices.length === 0) {
@@ -59,7 +61,7 @@ export function* approval<Choice extends string>(
   const shown = show?.(request);
   // Nothing awaits an async `show`, so its failure would end the whole process.
   if (shown instanceof Promise) shown.catch((error) => context.console.error("show failed", error));
-  if (send !== undefined) yield* deliver(context, "send the approval", () => send(request));
+  if (send !== undefined) yield* deliver(job ?? context, "send the approval", () => send(request));
   const answer = yield* wait(answered);
   if (answer === undefined) return undefined;
   const choice = choices.find((each) => each === answer.value);
@@ -70,11 +72,12 @@ export function* approval<Choice extends string>(
 export function* callback<T>(
   context: Context,
   { timeout, send, parse = (body) => body as T, maxBytes, ...others }: CallbackOptions<T>,
+  job?: Job,
 ): Operation<T | undefined> {
   refuseUnknown(others, "A callback");
   const link = { from_body: true, max_bytes: maxBytes };
   const { urls, answered } = yield* createLinks(context, timeout, [link]);
-  yield* deliver(context, "send the callback's URL", () => send(urls[0] as string));
+  yield* deliver(job ?? context, "send the callback's URL", () => send(urls[0] as string));
   const answer = yield* wait(answered);
   try {
     return answer && parse(answer.value);
@@ -106,8 +109,10 @@ function* createLinks(context: Context, timeout: Duration, links: readonly objec
 }
 
 /** The step records nothing, since a mail client's result may be large, or no JSON. */
-function deliver(context: Context, name: string, send: () => unknown): Operation<void> {
-  return wait(context.run<void>(name, async () => void (await send()), { serde: NO_RESULT }));
+function deliver(runner: Job | Context, name: string, send: () => unknown): Operation<void> {
+  return wait(
+    (runner as Job).run<void>(name, async () => void (await send()), { serde: NO_RESULT }),
+  );
 }
 
 const NO_RESULT = { serialize: () => new Uint8Array(), deserialize: () => undefined };

@@ -163,6 +163,11 @@ export class Loop implements SdkListener {
     return new Promise((end) => this.#stop({ error, awaitsResult: false, end }));
   }
 
+  /** Takes no more results, and admits the library's last write. */
+  end(): void {
+    if (!this.#isOver) this.#state = "ended";
+  }
+
   get hasFault(): boolean {
     return this.#fault !== undefined;
   }

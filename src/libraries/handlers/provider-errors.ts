@@ -76,8 +76,8 @@ export interface Payer {
 export class ProviderFailure extends Error {
   readonly sorted: Sorted;
 
-  constructor(sorted: Sorted) {
-    super(describe(sorted));
+  constructor(sorted: Sorted, cause?: unknown) {
+    super(describe(sorted), { cause });
     const delayMs = sorted.delayMs && Math.min(Math.ceil(sorted.delayMs), DELAY_MS_MAX);
     this.sorted = { ...sorted, delayMs: delayMs || undefined };
   }
@@ -148,7 +148,7 @@ export function sorting<Argument, T>(
       }
       const text = (sorted.text || errorMessage(error)).slice(0, TEXT_CHARACTERS_MAX);
       context.console?.warn(`The step "${name}" has got an error (${sorted.kind}): ${text}`);
-      throw new ProviderFailure(sorted);
+      throw new ProviderFailure(sorted, error);
     }
   };
 }

@@ -2,14 +2,16 @@
 import {
   type Context,
   type Duration,
-  RestateError,
   RetryableError,
   TerminalError,
+  TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
 import { type Operation, wait } from "#libraries/client/operation";
 import type { RunStep, Serde, StepRetries } from "#libraries/client/stream-types";
+import { withCauses } from "./causes.ts";
 import { durationMs } from "./checks.ts";
+import type { Job } from "./job.ts";
 import { limitErrorOfRecord, type Permit } from "./permits.ts";
 import {
   errorOfRecord,
@@ -18,8 +20,7 @@ import {
   ProviderError,
   ProviderFailure,
 } from "./provider-errors.ts";
-import type { Rounds } from "./rounds.ts";
-import { isTerminal } from "./sdk-internals.ts";
+import { isPause, isTerminal } from "./sdk-internals.ts";
 
 /** This many of a provider's refusals use up no attempt, as in Stet's own retries. */
 const FREE_REFUSALS_MAX = 20;
@@ -48,7 +49,7 @@ export interface Runner {
   readonly retries: StepRetries;
   readonly timeout: Duration | number | undefined;
   readonly permit: Permit;
-  readonly rounds: Rounds | undefined;
+  readonly job: Job | undefined;
 }
 
 type Action<T> = (failures: number) => Promise<T>;
@@ -59,25 +60,29 @@ type Action<T> = (failures: number) => Promise<T>;
  * failure, sleeps, and asks for a new permit.
  */
 export function runnerOf(runner: Runner): RunStep {
-  const { context, retries, permit } = runner;
+  const { context, retries, permit, job } = runner;
   return function* run<T>(name: string, action: Action<T>, serde: Serde<T>): Operation<T> {
     const { maxRetryAttempts } = retries;
     const policy = maxRetryAttempts === undefined ? undefined : policyOf(runner, maxRetryAttempts);
     const options = { ...(policy === undefined ? retries : { maxRetryAttempts: 1 }), serde };
     for (let before: Progress | undefined; ; ) {
       // Only a run that the journal has already can be one that was lost.
-      const lost = runner.rounds?.loop.isReplaying ? countOf(context, "stet-lost-attempts") : 0;
+      const lost = job?.rounds.loop.isReplaying ? countOf(context, "stet-lost-attempts") : 0;
       const once = async () => {
         permit.requirePaid();
-        if (policy === undefined) return failAttempt(runner, action);
+        if (policy === undefined) return failAttempt(runner, name, action);
         return recordFailure(runner, { name, action, policy, lost }, before);
       };
       try {
         return yield* wait(context.run(name, once, options));
       } catch (failure) {
         if (!(failure instanceof TerminalError)) throw failure;
-        const error = limitErrorOfRecord(context, failure) ?? errorOfRecord(failure);
-        const text = policy && failure.metadata?.[RETRY_KEY];
+        const refusal = limitErrorOfRecord(context, failure);
+        const error = refusal ?? errorOfRecord(failure);
+        // No action has thrown a limit's refusal or a step's timeout.
+        if (!refusal && !(failure instanceof TimeoutError)) job?.reported.add(error);
+        // The option that has led to this record may be gone by now.
+        const text = failure.metadata?.[RETRY_KEY];
         const after: Progress | undefined = text === undefined ? undefined : JSON.parse(text);
         const isFree = isUnbilled(failure) || failure.metadata?.[UNSTARTED_KEY] !== undefined;
         // The journals of 0.5.0 only count their refusals.
@@ -92,8 +97,12 @@ export function runnerOf(runner: Runner): RunStep {
   };
 }
 
-function payerOf({ context, permit, rounds }: Runner): Payer {
-  return { id: context.request().id, permit: permit.name, isShared: (rounds?.stepCount ?? 0) > 1 };
+function payerOf({ context, permit, job }: Runner): Payer {
+  return {
+    id: context.request().id,
+    permit: permit.name,
+    isShared: (job?.rounds.stepCount ?? 0) > 1,
+  };
 }
 
 function countOf(context: Context, header: string): number {
@@ -101,25 +110,35 @@ function countOf(context: Context, header: string): number {
 }
 
 /** Runs the action of a step that follows the handler's retry policy. */
-async function failAttempt<T>(runner: Runner, action: Action<T>): Promise<T> {
-  const { context, retries } = runner;
+async function failAttempt<T>(runner: Runner, step: string, action: Action<T>): Promise<T> {
+  const { context, job } = runner;
   try {
     return await action(0);
   } catch (error) {
-    if (!(error instanceof ProviderFailure)) throw error;
-    const { kind, delayMs } = error.sorted;
-    const message = error.messageFor(payerOf(runner), false);
-    if (kind === "hopeless") throw recordOf(error, message);
-    if (kind !== "busy") throw new Error(message);
-    const boundMs = durationMs(retries.maxRetryDuration ?? Infinity);
-    // Stet would wait as long as the message asks.
-    if ((delayMs ?? 0) > boundMs) throw recordOf(error, message);
-    const earlier = Math.max(countOf(context, "stet-attempt") - 1, 0);
-    // A requested delay never counts against the policy, which has to pause a call in the end.
-    if (delayMs === undefined && earlier >= FREE_REFUSALS_MAX) throw new RetryableError(message);
-    const retryAfter = Math.min(refusalDelayMs(delayMs, earlier), boundMs);
-    throw new RetryableError(message, { retryAfter });
+    const thrown = error instanceof ProviderFailure ? errorForStet(runner, error) : error;
+    const isFinal = isTerminal(context, thrown);
+    await job?.report(originalOf(error), { step, attempt: job.attempt, isFinal });
+    throw isFinal ? thrown : withCauses(thrown);
   }
+}
+
+function errorForStet(runner: Runner, error: ProviderFailure): Error {
+  const { kind, delayMs } = error.sorted;
+  const message = error.messageFor(payerOf(runner), false);
+  if (kind === "hopeless") return recordOf(error, message);
+  if (kind !== "busy") return new Error(message);
+  const boundMs = durationMs(runner.retries.maxRetryDuration ?? Infinity);
+  // Stet would wait as long as the message asks.
+  if ((delayMs ?? 0) > boundMs) return recordOf(error, message);
+  const earlier = Math.max(countOf(runner.context, "stet-attempt") - 1, 0);
+  // A requested delay never counts against the policy, which has to pause a call in the end.
+  if (delayMs === undefined && earlier >= FREE_REFUSALS_MAX) return new RetryableError(message);
+  const retryAfter = Math.min(refusalDelayMs(delayMs, earlier), boundMs);
+  return new RetryableError(message, { retryAfter });
+}
+
+function originalOf(error: unknown): unknown {
+  return error instanceof ProviderFailure ? error.cause : error;
 }
 
 interface Step<T> {
@@ -142,26 +161,28 @@ async function recordFailure<T>(
     failures: recorded.failures + lost,
     ...(lost && { lost: allLost }),
   };
-  // The first lost run is always repeated, since a step has to survive a crash.
-  if (lost > 0 && allLost > 1 && before.failures >= policy.maxRetryAttempts) {
-    throw new TerminalError(
-      `The step "${name}" has used up its attempts. ${allLost} of them ended without a result, ` +
-        "as after a crash, a timeout or a result that is too large",
-      { metadata: { [UNSTARTED_KEY]: "" } },
-    );
-  }
   try {
+    // The first lost run is always repeated, since a step has to survive a crash.
+    if (lost > 0 && allLost > 1 && before.failures >= policy.maxRetryAttempts) {
+      throw new TerminalError(
+        `The step "${name}" has used up its attempts. ${allLost} of them ended without a result, ` +
+          "as after a crash, a timeout or a result that is too large",
+        { metadata: { [UNSTARTED_KEY]: "" } },
+      );
+    }
     // Stet has counted the lost runs as attempts.
     return await action(before.failures + before.refusals - allLost);
   } catch (error) {
-    // The SDK's build for workerd does not export `PauseError`.
-    const isPause = error instanceof RestateError && error.name === "PauseError";
     const isSorted = error instanceof ProviderFailure;
-    if (!isSorted && (isTerminal(runner.context, error) || isPause)) throw error;
-    const after = planRetry(error, policy, before);
+    const isDecided = !isSorted && (isTerminal(runner.context, error) || isPause(error));
+    const after = isDecided ? undefined : planRetry(error, policy, before);
+    const isFinal = after === undefined && !isPause(error);
+    const attempt = before.failures + before.refusals + 1;
+    await runner.job?.report(originalOf(error), { step: name, attempt, isFinal });
+    if (isDecided) throw error;
     const message = isSorted
       ? error.messageFor(payerOf(runner), before.refusals > 0)
-      : errorMessage(error);
+      : errorMessage(withCauses(error));
     if (after === undefined) throw isSorted ? recordOf(error, message) : error;
     runner.context.console.warn(`The step "${name}" runs again in ${after.delayMs} ms: ${message}`);
     const metadata = { [RETRY_KEY]: JSON.stringify(after) };

@@ -11,7 +11,7 @@ import type { Operation } from "#libraries/client/operation";
 import { Branches } from "./branches.ts";
 import { Loop, type LoopOwner } from "./loop.ts";
 import { catchingRejections } from "./rejections.ts";
-import { isTerminal, type SdkPromise } from "./sdk-internals.ts";
+import type { SdkPromise } from "./sdk-internals.ts";
 
 /** The order that this library declares for new calls. Calls without one have that of 0.5.0. */
 export const ORDER = "2";
@@ -86,7 +86,7 @@ export class Rounds implements LoopOwner {
   }
 
   /** Runs a handler. Its end waits for what has to be recorded first. */
-  async host<T>(handler: () => Promise<T>): Promise<T> {
+  async host<T>(handler: () => Promise<T>, isFinal: (error: unknown) => boolean): Promise<T> {
     let retried: Error | undefined;
     try {
       return await catchingRejections(handler, {
@@ -94,7 +94,7 @@ export class Rounds implements LoopOwner {
         warn: (error) => this.loop.log("A branch has failed unnoticed", error),
       });
     } catch (error) {
-      if (!isTerminal(this.#context, error)) retried = new Error("The handler has failed");
+      if (!isFinal(error)) retried = new Error("The handler has failed");
       throw error;
     } finally {
       if (retried === undefined && !this.loop.hasFault) await this.#finishSteps();

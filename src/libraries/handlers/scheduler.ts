@@ -2,18 +2,21 @@
 import type { RestatePromise } from "@restatedev/restate-sdk/fetch";
 import { type Operation, runAlone, wait } from "#libraries/client/operation";
 import { durationMs, UseInStepError } from "./checks.ts";
+import type { Job } from "./job.ts";
 import { type Rounds, Task } from "./rounds.ts";
 import type { Timed } from "./steps.ts";
 
 /** Each context has one: that of the handler, and that of each `stoppable` block. */
 export class Scheduler {
   /** A mocked context has none, so each of its operations runs by itself. */
+  readonly job: Job | undefined;
   readonly rounds: Rounds | undefined;
   /** Throws if a cancellation has stopped the context's block. */
   readonly requireGoing: () => void;
 
-  constructor(rounds?: Rounds, requireGoing: () => void = () => undefined) {
-    this.rounds = rounds;
+  constructor(job?: Job, requireGoing: () => void = () => undefined) {
+    this.job = job;
+    this.rounds = job?.rounds;
     this.requireGoing = requireGoing;
   }
 
@@ -29,6 +32,10 @@ export class Scheduler {
       if (ms >= 0 && Number.isFinite(ms)) return this.#start(task, "A step");
       throw new TypeError("A step has no valid timeout. Give it a time such as { seconds: 5 }");
     });
+  }
+
+  around<Run, T>(name: string, action: (run: Run) => T | Promise<T>) {
+    return (run: Run) => this.job?.around<T>(name, () => action(run)) ?? action(run);
   }
 
   /** Lets the handler await a call that it has made, beside operations or not at all. */

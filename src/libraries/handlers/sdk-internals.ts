@@ -3,7 +3,13 @@
  * loop of its own, and two of those fail side by side. So `takeOver` replaces that method on one
  * context, and shows its journal's writes to the caller. No other file may do either.
  */
-import { RestatePromise, TerminalError } from "@restatedev/restate-sdk/fetch";
+import {
+  type JournalValueCodec,
+  RestateError,
+  RestatePromise,
+  type Serde,
+  TerminalError,
+} from "@restatedev/restate-sdk/fetch";
 
 /** The package declares the same as its peer. */
 export const SDK_VERSION = "1.17.2";
@@ -177,9 +183,23 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
 }
 
 /** The option `asTerminalError` can make any error terminal. */
+export function terminalOf(context: object, error: unknown): TerminalError | undefined {
+  const { asTerminalError } = context as { asTerminalError?(error: unknown): TerminalError };
+  return error instanceof TerminalError ? error : asTerminalError?.(error);
+}
+
 export function isTerminal(context: object, error: unknown): boolean {
-  const { asTerminalError } = context as { asTerminalError?(error: unknown): unknown };
-  return error instanceof TerminalError || asTerminalError?.(error) !== undefined;
+  return terminalOf(context, error) !== undefined;
+}
+
+/** The SDK's build for workerd does not export `PauseError`. */
+export function isPause(error: unknown): boolean {
+  return error instanceof RestateError && error.name === "PauseError";
+}
+
+/** The options of the endpoint can set both, and nothing public tells a handler of those. */
+export function codecsOf(context: object) {
+  return context as { defaultSerde: Serde<unknown>; journalValueCodec: JournalValueCodec };
 }
 
 export function handlesOf(future: Future): number[] {

@@ -12,6 +12,7 @@ import type { Operation } from "#libraries/client/operation";
 import { StepCancelled, StepControl } from "#libraries/client/running-steps";
 import type { RunStep, StepRetries, StepRun } from "#libraries/client/stream-types";
 import { refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
+import { intervalsOf } from "./job-options.ts";
 import type { CostIsFor } from "./metadata.ts";
 import { type PermitOptions, permitOf } from "./permits.ts";
 import type { Classifying } from "./provider-errors.ts";
@@ -39,7 +40,7 @@ export type StepOptions<T, Unit extends string> = PermitOptions<T, Unit> &
 /** Runs the operation that `create` makes, with the limit and the retries of the options. */
 export function* limitedStep<T>(
   context: Context,
-  { rounds }: Scheduler,
+  { job }: Scheduler,
   options: PermitOptions<T, string> & StepRetries & Timed & Classifying,
   create: (run: RunStep) => Operation<T>,
 ): Operation<T> {
@@ -51,13 +52,20 @@ export function* limitedStep<T>(
   if (classifyError !== undefined && typeof classifyError !== "function") {
     throw new TypeError("The option classifyError of a step must be a function");
   }
+  const policy = { ...retries };
+  const retry = job?.settings.retry;
+  if (retry !== undefined) {
+    const { firstMs, maxMs } = intervalsOf(retry);
+    policy.maxRetryAttempts ??= retry.maxAttempts;
+    policy.initialRetryInterval ??= firstMs;
+    policy.maxRetryInterval ??= maxMs;
+  }
   // No timeout could end the back-off of a whole attempt.
-  const attempts = maxRetryAttempts ?? (timeout === undefined ? undefined : TIMED_ATTEMPTS_MAX);
-  const policy = { ...retries, ...(attempts !== undefined && { maxRetryAttempts: attempts }) };
+  if (timeout !== undefined) policy.maxRetryAttempts ??= TIMED_ATTEMPTS_MAX;
   const permit = permitOf<T>(context, options);
   try {
     yield* permit.acquire();
-    const result = yield* create(runnerOf({ context, retries: policy, timeout, permit, rounds }));
+    const result = yield* create(runnerOf({ context, retries: policy, timeout, permit, job }));
     permit.settle(result);
     return result;
   } finally {
@@ -92,7 +100,7 @@ export function* plainStep<T>(
   const perform = (failures: number) =>
     control
       .run(failures, async (step) => action(step))
-      .then((result) => encodeResult(name, () => encode(result)), fail);
+      .then((result) => encodeResult(`the step "${name}"`, () => encode(result)), fail);
   try {
     const bytes = yield* run<Uint8Array>(name, perform, serdes.binary);
     return decoded === undefined ? serde.deserialize(bytes) : decoded.value;
@@ -107,11 +115,11 @@ export function* plainStep<T>(
  *
  * @throws TerminalError if `encode` throws
  */
-export function encodeResult(name: string, encode: () => Uint8Array): Uint8Array {
+export function encodeResult(owner: string, encode: () => Uint8Array): Uint8Array {
   try {
     return encode();
   } catch (error) {
-    const problem = `The result of the step "${name}" cannot be recorded: ${errorMessage(error)}`;
+    const problem = `The result of ${owner} cannot be recorded: ${errorMessage(error)}`;
     throw new TerminalError(problem);
   }
 }

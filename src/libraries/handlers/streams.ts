@@ -104,8 +104,9 @@ export function openStream<Message>(
     run(name: string, action: (draft: Required<Draft<Message>>) => unknown, given?: object) {
       const { keep, reset, ...options }: DraftOptions = given ?? {};
       const write = async (draft: Required<Draft<Message>>) => {
-        const result = await sorting(context, { name, action }, options)(draft);
-        encodeResult(name, () => JSON_SERDE.serialize([result]));
+        const wrapped = { name, action: scheduler.around(name, action) };
+        const result = await sorting(context, wrapped, options)(draft);
+        encodeResult(`the step "${name}"`, () => JSON_SERDE.serialize([result]));
         return result;
       };
       const step = { context, stream, name, action: write };

@@ -5,6 +5,9 @@ import { type HandlerOptions, handler, service } from "./definitions.ts";
 import type { Task } from "./fan-out.ts";
 import { type Part, runPart } from "./fan-out-parts.ts";
 import type { InputSchema } from "./input.ts";
+import type { FailureOption } from "./on-failure.ts";
+
+type TaskContext<Scope> = Context<Scope extends "none" ? string | undefined : string>;
 
 interface TaskOptions<Item, Scope> {
   readonly name: string;
@@ -20,12 +23,12 @@ export function task<
   Value,
   Scope extends "confined" | "none" = "confined",
   Unit extends string = never,
+  Failed = Item,
 >(
-  options: TaskOptions<Item, Scope> & HandlerOptions<Item, Value, Unit>,
-  action: (
-    context: Context<Scope extends "none" ? string | undefined : string>,
-    item: Item,
-  ) => Promise<Value>,
+  options: TaskOptions<Item, Scope> &
+    HandlerOptions<Item, Value, Unit> &
+    FailureOption<NoInfer<TaskContext<Scope>>, Failed>,
+  action: (context: TaskContext<Scope>, item: Item) => Promise<Value>,
 ): Task<Item, Value>;
 export function task(given: TaskOptions<unknown, string> & { options?: object }, action: unknown) {
   const { name, scope = "confined", ...options } = given;

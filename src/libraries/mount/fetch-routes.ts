@@ -2,19 +2,24 @@
 // biome-ignore-all lint/suspicious/noConsole: a web app collects its logs from the console
 import {
   createEndpointHandler,
-  type EndpointOptions,
+  type FetchEndpointOptions,
   type LoggerTransport,
 } from "@restatedev/restate-sdk/fetch";
 import { readIdentityKeys } from "#libraries/serve/identity-keys";
 import { withoutReplayStops } from "#libraries/serve/replay-log";
+import { readBound, withBound } from "./app-bound.ts";
+import { type Route, respondLive } from "./live-response.ts";
 
 /** A mount takes the options of the SDK's `createEndpointHandler`. */
-export interface MountOptions extends Omit<EndpointOptions, "identityKeys"> {
+export interface MountOptions extends Omit<FetchEndpointOptions, "identityKeys"> {
   /** The nodes' public keys. The default is `REQUEST_IDENTITY_KEYS`, separated by commas. */
   readonly identityKeys?: readonly string[];
+  /**
+   * How many calls run at a time, in all processes of the app together. The default is 8, and
+   * `Infinity` sets no bound. A call that sleeps or awaits another one does not count.
+   */
+  readonly concurrency?: number;
 }
-
-type Route = (request: Request) => Promise<Response>;
 
 const NO_KEYS =
   "This app cannot check Stet's signatures. Set REQUEST_IDENTITY_KEYS to the publickeyv1_… that " +
@@ -41,11 +46,14 @@ export function createRoute(options: MountOptions): Route {
   if (!Array.isArray(options?.services)) {
     throw new TypeError("A mount needs a list of services: { services: [greeter] }");
   }
+  const bound = readBound(options.concurrency);
   let endpoint: Route | undefined;
   return async (request) => {
     if (request.bodyUsed) return refuseUsedBody();
     endpoint ??= createEndpoint(options);
-    return withFirstChunk(await endpoint(request));
+    const response = await respondLive(endpoint, request, options.bidirectional === true);
+    const isManifest = response.headers.get("content-type")?.includes("endpointmanifest");
+    return isManifest ? withBound(response, bound) : response;
   };
 }
 
@@ -63,7 +71,7 @@ function createEndpoint(options: MountOptions): Route {
   try {
     const identityKeys = readIdentityKeys(options.identityKeys, REQUEST_IDENTITY_KEYS);
     if (identityKeys === undefined && !isDevelopment) throw new TypeError(NO_KEYS);
-    return createEndpointHandler({ ...options, identityKeys, logger } as EndpointOptions);
+    return createEndpointHandler({ ...options, identityKeys, logger } as FetchEndpointOptions);
   } catch (error) {
     const { message } = error as Error;
     console.error(`[stet] ${message}`);
@@ -83,28 +91,3 @@ const logQuietly: LoggerTransport = ({ source, level, replaying, context }, mess
   const call = context ? `[${context.invocationTarget}][${context.invocationId}]` : "";
   console[level]("%s", `[stet]${call}`, message, ...rest);
 };
-
-/**
- * Holds the head back until the body begins. The SDK answers before it has read the journal, and
- * some proxies stop sending a request when they see its answer.
- */
-async function withFirstChunk({ body, status, headers: given }: Response): Promise<Response> {
-  const reader = (body as ReadableStream<Uint8Array>).getReader();
-  const first = await reader.read();
-  const forward = (controller: ReadableStreamDefaultController, { done, value }: typeof first) =>
-    done ? controller.close() : controller.enqueue(value);
-  const stream = new ReadableStream({
-    start: (controller) => forward(controller, first),
-    pull: async (controller) => forward(controller, await reader.read()),
-    // The request's signal ends the attempt. Its last writes must not fail or block.
-    cancel() {
-      reader.releaseLock();
-      body?.pipeTo(new WritableStream()).catch(() => {});
-    },
-  });
-  // Compression or a proxy's buffer would keep a finished step from being recorded.
-  const headers = new Headers(given);
-  headers.set("cache-control", "no-store, no-transform");
-  headers.set("x-accel-buffering", "no");
-  return new Response(stream, { status, headers });
-}

@@ -8,7 +8,7 @@ import type {
 } from "@restatedev/restate-sdk/fetch";
 import { joinPathSegments, urlPath } from "#base/url-path";
 import { type Budget, type BudgetJson, lowestBudget } from "#libraries/client/budget";
-import { durationMs } from "#libraries/client/duration";
+import { delayOf, durationMs } from "#libraries/client/duration";
 import type { ListPage } from "#libraries/client/object-lists";
 import type { ListOptions, ValuesOf } from "#libraries/handlers/lists";
 import type { StetError } from "./errors.ts";
@@ -30,6 +30,8 @@ export interface CallOptions extends WaitOptions {
 export interface SendOptions extends CallOptions {
   /** Starts the handler after this time, such as `{ minutes: 5 }`. */
   readonly delay?: Duration | undefined;
+  /** Starts the handler at this time, or immediately if it has passed. */
+  readonly at?: Date | undefined;
 }
 
 /** A call that is durable. It is plain data, so a backend can pass it to a page. */
@@ -61,6 +63,13 @@ type Methods<Handlers, Sends> = {
       : (...input: Inputs<Given, CallOptions>) => Promise<Output>
     : never;
 };
+type Finders<Handlers> = {
+  readonly [Name in keyof Handlers & string]: Handlers[Name] extends (
+    ...input: never
+  ) => Promise<infer Output>
+    ? (idempotencyKey: string) => Invocation<Output>
+    : never;
+};
 type ResultOf<Definition> =
   HandlersOf<Definition> extends { run(...input: never): Promise<infer Output> } ? Output : unknown;
 
@@ -70,6 +79,8 @@ export interface Handlers<Definition> {
   readonly call: Methods<HandlersOf<Definition>, false>;
   /** Each method returns as soon as the call is durable. */
   readonly send: Methods<HandlersOf<Definition>, true>;
+  /** Each method selects the call of its handler that has this idempotency key. */
+  readonly find: Finders<HandlersOf<Definition>>;
 }
 
 export interface Objects<Definition> {
@@ -158,14 +169,30 @@ function clientOf(request: IngressRequester, tenant: string | undefined): Client
 }
 
 function handlersOf(target: Target): object {
-  return { call: proxy(invokerOf(target, "call")), send: proxy(invokerOf(target, "send")) };
+  return {
+    call: proxy(invokerOf(target, "call")),
+    send: proxy(invokerOf(target, "send")),
+    find: proxy((handler, given) => {
+      const [service, key] = target.names.map(String);
+      const idempotencyKey = requireText(keyText(given), "idempotency key");
+      const name = { target: "idempotentInvocation", service, key, handler, idempotencyKey };
+      return invocationNamed(target, name);
+    }),
+  };
 }
 
-type Invoke = (handler: string, input: unknown, options: SendOptions) => Promise<unknown>;
+type Invoke = (handler: string, input: unknown, options: SendOptions) => unknown;
 
 function invokerOf(target: Target, verb: "call" | "send"): Invoke {
-  return async (handler, json, { signal, idempotencyKey, delay }) => {
-    const path = pathOf(target.tenant, verb, ...target.names, handler) + delayQuery(delay);
+  return async (handler, json, { signal, idempotencyKey, delay, at, ...others }) => {
+    const [unknown] = Object.keys(others);
+    // Another queue's option for a time or a key would start the job early, or twice.
+    if (verb === "send" && unknown !== undefined) {
+      const known = "idempotencyKey, delay, at and signal";
+      throw new TypeError(`A send has no option "${unknown}". It takes ${known}`);
+    }
+    const query = delayQuery(delayOf({ at, delay }));
+    const path = pathOf(target.tenant, verb, ...target.names, handler) + query;
     const mayTakeLong = verb === "call";
     const post = (headers: Record<string, string>) =>
       target.request(path, {
@@ -195,10 +222,15 @@ function invokerOf(target: Target, verb: "call" | "send"): Invoke {
   };
 }
 
-function runOf({ request, tenant, names: [workflowName, workflowKey] }: Target) {
+function runOf(target: Target) {
+  const [workflowName, workflowKey] = target.names;
+  return invocationNamed(target, { target: "workflow", workflowName, workflowKey });
+}
+
+function invocationNamed({ request, tenant }: Target, name: object) {
   return invocationOf(async (verb, options) => {
     const scope = tenant === undefined ? undefined : requireText(tenant, "tenant");
-    const json = { target: "workflow", workflowName, workflowKey, scope };
+    const json = { ...name, scope };
     return request(`/restate/${verb}`, { method: "POST", json, ...options });
   });
 }
@@ -214,7 +246,7 @@ function delayQuery(delay: Duration | undefined): string {
   const hasUnits = Object.values(delay ?? {}).some((count) => typeof count === "number");
   const ms = hasUnits ? Math.ceil(durationMs(delay)) : Number.NaN;
   if (Number.isSafeInteger(ms)) return ms > 0 ? `?delay=${ms}ms` : "";
-  throw new TypeError("delay must be a duration such as { minutes: 5 }");
+  throw new TypeError("delay must be a duration such as { minutes: 5 }. For a time, use at");
 }
 
 /** A failed lookup of a tenant must not give a client that reaches other data. */
@@ -224,10 +256,14 @@ function requireText(value: unknown, name: string): string {
 }
 
 /** All calls whose key is "" or null would be one call, and get the result of the first. */
+function keyText(key: unknown): string | undefined {
+  const text = String(key ?? "").trim();
+  return Number.isNaN(key) || /^(\[object \w+\])?$/.test(text) ? undefined : text;
+}
+
 function readIdempotencyKey(key: unknown): string | undefined {
-  if (key === undefined) return undefined;
+  if (key === undefined || keyText(key) !== undefined) return keyText(key);
   const text = String(key).trim();
-  if (key !== null && !Number.isNaN(key) && !/^(\[object \w+\])?$/.test(text)) return text;
   warn(`The idempotencyKey is "${text}", so this call gets a new one. Check where it comes from`);
   return undefined;
 }

@@ -8,12 +8,16 @@ export interface WaitOptions {
 }
 
 /** A `pending` call waits for its time, key or limit. A `running` one may sleep, or be retried. */
-export type InvocationStatus =
+export type InvocationStatus = (
   | { readonly state: "pending" | "running" | "succeeded"; readonly error?: undefined }
   | {
       readonly state: "failed";
       readonly error: { readonly code: number; readonly message: string };
-    };
+    }
+) & {
+  /** It is set while the call waits for an operator to resume it. */
+  readonly paused?: true;
+};
 
 /** Its methods throw a `StetError` of the kind `not-found` if Stet does not have the call. */
 export interface Invocation<Output> {
@@ -34,9 +38,9 @@ const STATES = { created: "pending", started: "running", completed: "succeeded" 
 
 export function invocationOf<Output>(query: Query): Invocation<Output> {
   async function status({ signal }: WaitOptions = {}): Promise<InvocationStatus> {
-    type Answer = { stage: keyof typeof STATES; error?: InvocationStatus["error"] };
-    const { stage, error } = await query<Answer>("status", { signal });
-    if (error === undefined) return { state: STATES[stage] };
+    type Answer = { stage: keyof typeof STATES; error?: InvocationStatus["error"]; paused?: true };
+    const { stage, error, paused } = await query<Answer>("status", { signal });
+    if (error === undefined) return { state: STATES[stage], ...(paused && { paused }) };
     return { state: "failed", error: { code: error.code, message: error.message } };
   }
   return {

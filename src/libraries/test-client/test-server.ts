@@ -4,6 +4,7 @@ import { createServer, type Http2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { createEndpointHandler, type Duration } from "@restatedev/restate-sdk";
 import { printDuration, refuseUnknown } from "#libraries/handlers/checks";
+import { withoutReplayStops } from "#libraries/serve/replay-log";
 import type { TestRules } from "./rules.ts";
 import { type ServerProcess, startServerProcess } from "./server-process.ts";
 
@@ -47,7 +48,8 @@ export async function startTestServer(options: TestServerOptions): Promise<TestS
   const { services, endpoint, settings = {}, rulesFile, ...switches } = options;
   const { alwaysReplay, disableRetries, ...others } = switches;
   refuseUnknown(others, "startTestServer");
-  const deployment = await serve({ ...endpoint, services });
+  const logger = withoutReplayStops(endpoint?.logger);
+  const deployment = await serve({ ...endpoint, services, logger } as EndpointOptions);
   const server = await startServerProcess([
     `--deployment=${deployment.url}`,
     ...Object.entries(settings).map(([name, value]) => `--setting=${name}=${value}`),

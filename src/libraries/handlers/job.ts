@@ -1,0 +1,146 @@
+/**
+ * Applies `retry`, `onError` and `aroundStep` to one attempt, whichever way its handler is served.
+ *
+ * A step records its failures (`retries.ts`). The handler's own code cannot, since each replay of
+ * such a record would run that code again. So it fails the attempt, and Stet counts those.
+ */
+import {
+  CancelledError,
+  type Context,
+  type RestatePromise,
+  RetryableError,
+  TerminalError,
+  TimeoutError,
+} from "@restatedev/restate-sdk/fetch";
+import { systemScheduler } from "#async/timers";
+import { errorMessage } from "#base/error-message";
+import { withCauses } from "./causes.ts";
+import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
+import { Rounds } from "./rounds.ts";
+import { isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
+
+const REPORT_MS_MAX = 5_000;
+
+export interface JobSettings extends JobOptions {
+  /** Starts `onFailure`. It must not wait, so that its send leaves with the call's result. */
+  readonly sendFailure?: ((context: Context, error: TerminalError) => void) | undefined;
+}
+
+export class Job {
+  readonly rounds: Rounds;
+  readonly settings: JobSettings;
+  /** These are the recorded failures of steps, whose originals `onError` has got. */
+  readonly reported = new Set<unknown>();
+  readonly #context: Context;
+  #hasProgress = false;
+
+  constructor(context: Context, settings: JobSettings = {}) {
+    this.#context = context;
+    this.rounds = new Rounds(context);
+    this.settings = settings;
+  }
+
+  /** The count starts anew after each step. Version 0.6.0 sends only the second header. */
+  get attempt(): number {
+    if (this.#hasProgress) return 1;
+    const headers = this.#context.request().attemptHeaders;
+    const attempt = Number(headers.get("stet-failed-attempts")) + 1;
+    return attempt || Number(headers.get("stet-attempt") ?? 1);
+  }
+
+  async host<T>(handler: () => Promise<T>): Promise<T> {
+    const { loop } = this.rounds;
+    const { onError, sendFailure } = this.settings;
+    let isBounded = false;
+    try {
+      return await this.rounds.host(handler, (error) => {
+        // In a replay, a result would contradict the rest of the journal.
+        isBounded = !loop.isReplaying;
+        return this.#isFinal(error, isBounded);
+      });
+    } catch (error) {
+      if (onError ?? sendFailure) loop.end();
+      const thrown = await this.#fail(error, undefined, isBounded);
+      const terminal = terminalOf(this.#context, thrown);
+      if (terminal && this.rounds.cancellations === 0) sendFailure?.(this.#context, terminal);
+      throw thrown;
+    }
+  }
+
+  /** Replaces the SDK's `run`. */
+  run<T>(name: string, action: () => T | Promise<T>, options?: object): RestatePromise<T> {
+    const isBounded = !Object.keys(options ?? {}).some((option) => /retry/i.test(option));
+    const once = () =>
+      this.around(name, action).catch(async (error: unknown) => {
+        throw await this.#fail(error, name, isBounded);
+      });
+    const promise = this.#context.run<T>(name, once, options ?? {});
+    if (this.settings.onError === undefined) return promise;
+    return promise.map((value, failure) => {
+      if (failure === undefined) return value as T;
+      this.reported.add(failure);
+      throw failure;
+    });
+  }
+
+  async around<T>(step: string, action: () => T | Promise<T>): Promise<T> {
+    let result = undefined as Promise<T> | undefined;
+    const next = () => (result = (async () => action())());
+    const { aroundStep } = this.settings;
+    await (aroundStep ? aroundStep(next, { ...this.#names, step }) : next());
+    if (result === undefined) throw new TypeError("aroundStep has not called next()");
+    const value = await result;
+    this.#hasProgress = true;
+    return value;
+  }
+
+  async report(error: unknown, info: Pick<ErrorInfo, "step" | "attempt" | "isFinal">) {
+    const { onError } = this.settings;
+    if (onError === undefined || this.reported.has(error)) return;
+    if (isStopped(this.#context, error, info.step)) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timer = systemScheduler.after(REPORT_MS_MAX, resolve);
+    try {
+      await Promise.race([onError(error, { ...this.#names, ...info }), promise]);
+    } catch (problem) {
+      this.rounds.loop.log("onError has failed", problem);
+    }
+    timer.cancel();
+  }
+
+  get #names() {
+    const { id, target } = this.#context.request();
+    return { invocationId: id, service: target.service, handler: target.handler };
+  }
+
+  #isFinal(error: unknown, isBounded: boolean): boolean {
+    const isLast = this.attempt >= (this.settings.retry?.maxAttempts ?? Infinity);
+    return isTerminal(this.#context, error) || (isBounded && isLast && !isPause(error));
+  }
+
+  /** Reports an error, and returns the one for the SDK. */
+  async #fail(error: unknown, step: string | undefined, isBounded: boolean): Promise<unknown> {
+    const { attempt, settings } = this;
+    const isFinal = this.#isFinal(error, isBounded);
+    await this.report(error, { step, attempt, isFinal });
+    if (isTerminal(this.#context, error)) return error;
+    withCauses(error);
+    if (settings.retry === undefined || !isBounded || isPause(error)) return error;
+    const { firstMs, maxMs } = intervalsOf(settings.retry);
+    const asked = error instanceof RetryableError ? error.retryAfter : undefined;
+    const retryAfter = asked ?? Math.min(firstMs * 2 ** (attempt - 1), maxMs);
+    const text = errorMessage(error);
+    const thrown = isFinal ? new TerminalError(text) : new RetryableError(text, { retryAfter });
+    return Object.assign(thrown, { stack: Object(error).stack });
+  }
+}
+
+/**
+ * Tells whether the code was stopped from outside, which is no error of its own. A step's timeout
+ * counts only if it leaves the handler, since the steps that lose a race end with one too.
+ */
+function isStopped(context: Context, error: unknown, step: string | undefined): boolean {
+  const { attemptCompletedSignal, attemptHeaders } = context.request();
+  if (attemptCompletedSignal.aborted || attemptHeaders.has("stet-replay-check")) return true;
+  return error instanceof CancelledError || (error instanceof TimeoutError && step !== undefined);
+}
