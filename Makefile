@@ -73,9 +73,15 @@ $(PYTHON_TOOLS)/.stet-setup: test/product/python/requirements.txt
 # The web frameworks in which the tests mount handlers.
 MOUNT_APPS = test/integration/mount/apps
 $(MOUNT_APPS)/node_modules/.stet-setup: $(MOUNT_APPS)/package-lock.json
-	@cmp -s $< $@ || { echo "Installing Express and Hono" && \
+	@cmp -s $< $@ || { echo "Installing Express, Hono and Sentry" && \
 	  $(call install,--ignore-scripts --no-audit --no-fund --prefix $(MOUNT_APPS)); }
 	@cp $< $@
+
+# The version of Bun that docs/frameworks.md names.
+.build/bun/.stet-setup: docs/examples/frameworks/package.json
+	@npm install --silent --ignore-scripts --no-audit --no-fund --prefix $(@D) \
+	  bun@$$($(NODE) -p 'require("./$<").devDependencies.bun')
+	@touch $@
 
 # The conformance suite and the clients of MCP.
 MCP = test/compat/mcp/clients
@@ -263,6 +269,8 @@ sdk: setup test/compat/sdk/run.ts ### deployments in Python, Go, Java and Rust; 
 sdk-steps: setup test/compat/sdk/steps/run.ts ### long steps in Go and Java run once through pauses, stops and moves; needs those toolchains
 frameworks: setup test/compat/frameworks/run.ts ### agent frameworks, Deno, Bun and workerd repeat no recorded step; needs Linux, Python
 examples: setup test/product/examples/run.ts ### the examples of docs/examples in all languages do what they show
+long-steps: setup python-tools mount-apps .build/bun/.stet-setup ### long steps of mounts run once behind nginx and on Bun; needs nginx
+	@LONG_STEPS=1 $(VITEST) --project 'integration*' $(or $(ARGS),$(wildcard test/integration/mount/*-hosts.test.ts))
 
 clients: grpc stream-clients mcp h2spec ## third-party clients: grpc, stream-clients, mcp, h2spec
 grpc: setup test/compat/grpc/run.ts ### third-party gRPC clients call handlers; needs Go, Python, Java with Maven, Chromium

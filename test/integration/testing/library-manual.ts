@@ -113,7 +113,7 @@ export const shop = stet.service({
           return context.step("conclude", () => ask(JSON.stringify(answers)));
         });
       } catch (error) {
-        if (error instanceof restate.CancelledError) await context.stream("log").append("stopped");
+        if (error instanceof stet.CancelledError) await context.stream("log").append("stopped");
         throw error;
       }
     },

@@ -10,6 +10,8 @@ const QUOTED = [
   "src/cli/templates/agent/typescript/src/login.ts",
   "test/compat/streams/ai-sdk/chat.ts",
   "test/compat/streams/ai-sdk/page.tsx",
+  "test/integration/jobs/failures-manual.ts",
+  "test/integration/mount/apps/failing-app.js",
   "test/integration/security/clients-manual.ts",
   "test/integration/testing/fan-out-manual.ts",
   "test/integration/testing/declared-schedules.test.ts",
@@ -27,6 +29,7 @@ function dense(code: string): string {
 test.each([
   ["docs/agents.md", "# Agents"],
   ["docs/clients.md", "# Call handlers"],
+  ["docs/failures.md", "# Failed jobs"],
   ["docs/fan-out.md", "# Fan out"],
   ["docs/library.md", "# The library"],
   ["docs/mcp.md", "# MCP tools"],

@@ -196,3 +196,48 @@ test("names, inputs, results, lists and messages have types", () => {
 
   expectTypeOf(compiled).toBeFunction();
 });
+
+test.each([
+  ["2027-01-01T00:01:00Z", "?delay=60000ms"],
+  ["2026-12-31T23:59:59Z", ""],
+])("a send at %s has the query %j", async (time, query) => {
+  vi.setSystemTime("2027-01-01T00:00:00Z");
+  const requests = answerWith(five);
+
+  await send.ask("Hello", { at: new Date(time) });
+
+  expect(requests[0]?.url.search).toBe(query);
+});
+
+test.each<[object, string]>([
+  [{ jobId: "a" }, 'no option "jobId". It takes idempotencyKey, delay, at and signal'],
+  [{ at: new Date(0), delay: { days: 1 } }, "either at or delay"],
+  [{ at: new Date("soon") }, "must be a valid Date"],
+  [{ at: 5 }, "must be a valid Date"],
+  [{ at: null }, "must be a valid Date"],
+  [{ delay: new Date(0) }, "For a time, use at"],
+])("a send with %o starts nothing", async (options, message) => {
+  const requests = answerWith(five);
+
+  await expect(send.ask("Hello", options)).rejects.toThrow(message);
+
+  expect(requests).toEqual([]);
+});
+
+test("find names the object, the tenant and the key as a send spells it", async () => {
+  const requests = answerWith(() => Response.json({ stage: "started", paused: true }));
+  const { find } = chats.get("a/b");
+
+  expect(await find.ask(" team-7 ").status()).toEqual({ state: "running", paused: true });
+
+  expect(await new Response(requests[0]?.init.body).json()).toEqual({
+    target: "idempotentInvocation",
+    service: "Chat",
+    key: "a/b",
+    handler: "ask",
+    idempotencyKey: "team-7",
+    scope: "acme",
+  });
+  expect(() => find.ask(" ")).toThrow("The idempotency key is empty");
+  expectTypeOf(find.ask("a").attach).returns.resolves.toBeNumber();
+});

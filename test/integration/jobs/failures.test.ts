@@ -1,0 +1,265 @@
+// The delays, inputs and edges of failing jobs, in the time of a test server.
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { z } from "zod";
+import * as stet from "#libraries/handlers/index";
+import { connect } from "#libraries/page/index";
+import { TestServer } from "#libraries/testing/index";
+import { defineMiddleware, defineWebhooks } from "./failures-manual.ts";
+
+type Context = stet.Context<string | undefined>;
+
+let seen: unknown[];
+let startMs: number;
+let script: (context: Context) => Promise<unknown>;
+let server: TestServer;
+
+const see = (...values: unknown[]) => void seen.push(...values);
+const seeSecond = () => see(Math.round((Date.now() - startMs) / 1_000));
+const fail = (): never => {
+  seeSecond();
+  throw new Error("down");
+};
+const refuse = () => Promise.reject(new stet.TerminalError("refused"));
+const seeInput = (context: Context, input: unknown) =>
+  context.step("see", () => see(context.tenant, input));
+const scripted = (options: stet.JobOptions) =>
+  stet.handler(options, (context: Context) => script(context));
+
+const db = {
+  transaction: (body: (transaction: object) => Promise<unknown>) => body({ id: 7 }),
+  markFailed: see,
+};
+const webhooks = defineWebhooks(db, fail);
+const middleware = defineMiddleware(db);
+const onError: stet.JobOptions["onError"] = (error, { isFinal }) => see(error, isFinal);
+const jobs = stet.service({
+  name: "Jobs",
+  scope: "none",
+  handlers: {
+    plain: scripted({}),
+    three: scripted({ retry: { maxAttempts: 3 } }),
+    nine: scripted({ retry: { maxAttempts: 9 } }),
+    hourly: scripted({ retry: { maxAttempts: 3, initialInterval: { hours: 1 } } }),
+    capped: scripted({ retry: { maxAttempts: 3, maxInterval: { seconds: 20 } } }),
+    once: scripted({ retry: { maxAttempts: 1 }, onError }),
+    watched: scripted({ onError }),
+    brokenHook: scripted({ onError: refuse }),
+    silentHook: scripted({ onError: () => new Promise(() => undefined) }),
+    session: scripted(middleware.options),
+    skips: scripted({ retry: { maxAttempts: 1 }, aroundStep: () => undefined }),
+    swallows: scripted({ aroundStep: (next) => next().catch(() => undefined) }),
+    remind: async () => seeSecond(),
+    marks: stet.handler(
+      { retry: { maxAttempts: 1 }, onFailure: (context: Context) => script(context) },
+      refuse,
+    ),
+    empty: stet.handler({ onFailure: seeInput }, refuse),
+    parsed: stet.handler(
+      { input: z.object({ to: z.string().default("ada") }), onFailure: seeInput },
+      (_, mail) => {
+        mail.to = "changed";
+        return refuse();
+      },
+    ),
+    bytes: stet.handler({ options: { serde: restate.serde.binary }, onFailure: seeInput }, refuse),
+  },
+});
+const flow = stet.workflow({
+  name: "Flow",
+  handlers: { run: stet.handler({ onFailure: seeInput }, refuse) },
+});
+const item = stet.task({ name: "Item", scope: "none", onFailure: seeInput }, refuse);
+
+beforeAll(async () => {
+  const services = [webhooks, jobs, flow, item];
+  server = await TestServer.start({ services, alwaysReplay: true, logger: () => undefined });
+});
+afterAll(() => server.stop());
+beforeEach(async () => {
+  await server.reset();
+  server.time.stop();
+  startMs = server.time.now().getTime();
+  seen = [];
+});
+
+const client = () => connect({ url: server.baseUrl() });
+const service = () => client().service<typeof jobs>("Jobs");
+
+/** Returns the status of the call three hours later. */
+async function play(handler: string, job: typeof script) {
+  script = job;
+  const sent = await service().send[handler as "plain"]();
+  await server.time.advance("3h");
+  return { id: sent.invocationId, ...(await client().invocation(sent).status()) };
+}
+
+test("the guide's job has three attempts in 45 s, and then marks its row", async () => {
+  await client().service<typeof webhooks>("Webhooks").send.deliver("hook-7");
+  await server.time.advance("3h");
+
+  expect(seen).toEqual([0, 15, 45, "hook-7", "down"]);
+});
+
+test.each([
+  ["nine", [0, 15, 45, 105, 225, 465, 945, 1_545, 2_145]],
+  ["hourly", [0, 3_600, 7_200]],
+  ["capped", [0, 15, 35]],
+])("a step and the code of the job %s run at the seconds %j", async (handler, seconds) => {
+  await play(handler, async () => fail());
+  startMs = server.time.now().getTime();
+  await play(handler, (context) => context.step("post", fail));
+
+  expect(seen).toEqual([...seconds, ...seconds]);
+});
+
+test("the delay of a RetryableError wins, and its attempts count", async () => {
+  await play("three", async () => {
+    seeSecond();
+    throw new stet.RetryableError("later", { retryAfter: { seconds: 7 } });
+  });
+
+  expect(seen).toEqual([0, 7, 14]);
+});
+
+test("a plain run keeps its own retry options", async () => {
+  await play("three", (context) => context.run("post", fail, { maxRetryAttempts: 2 }));
+
+  expect(seen).toEqual([0, 0]);
+});
+
+test("a PauseError in the last attempt pauses the call, and the client tells that", async () => {
+  const error = new restate.PauseError("look at this");
+
+  const status = await play("once", (context) => context.run(() => Promise.reject(error)));
+
+  expect(seen).toEqual([error, false]);
+  expect(status).toMatchObject({ state: "running", paused: true });
+});
+
+test.each(["step", "code"])(
+  "without retry, a %s is retried, and its causes are recorded",
+  async (place) => {
+    const error = new Error("fetch failed", { cause: new Error("refused") });
+    const action = async () => seen.length >= 8 || Promise.reject(error);
+
+    const { id, state } = await play("watched", (context) =>
+      place === "step" ? context.step("post", action) : action(),
+    );
+
+    const journal = await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${id}/journal`);
+    expect(await journal.text()).toContain("fetch failed\\nCaused by: Error: refused");
+    expect([state, ...seen]).toEqual(["succeeded", ...Array(4).fill([error, false]).flat()]);
+  },
+);
+
+test("code that fails before a recorded step is retried beyond the bound", async () => {
+  const error = new Error("the database is down");
+  let hasStep = false;
+
+  const { state } = await play("once", async (context) => {
+    if (hasStep && seen.length < 4) throw error;
+    await context.step("first", () => (hasStep = true));
+  });
+
+  expect([state, ...seen]).toEqual(["succeeded", error, false, error, false]);
+});
+
+test("onError gets the provider's own error, which Stet does not record", async () => {
+  const error = new Error("secret");
+  const options = { classifyError: () => "hopeless" as const };
+
+  const status = await play("once", (context) =>
+    context.step("ask", () => Promise.reject(error), options),
+  );
+
+  expect(seen).toEqual([error, true]);
+  expect(status.error).toEqual({ code: 400, message: "The provider refuses this request" });
+});
+
+test.each(["brokenHook", "silentHook"] as const)(
+  "%s leaves the job its own error",
+  async (name) => {
+    using _log = vi.spyOn(console, "warn").mockReturnValue();
+    server.time.run();
+    script = () => Promise.reject(new stet.TerminalError("its own"));
+
+    await expect(service().call[name]()).rejects.toThrow("its own");
+  },
+);
+
+test("the guide's middleware gives a step its transaction", async () => {
+  await play("session", (context) =>
+    context.step("read", () => see(middleware.transactions.getStore())),
+  );
+
+  expect(seen).toEqual([{ id: 7 }]);
+});
+
+test.each([
+  ["skips", "aroundStep has not called next()"],
+  ["swallows", "refused"],
+])("a middleware that %s cannot make a step succeed", async (handler, message) => {
+  const { error } = await play(handler, (context) => context.step("post", refuse));
+
+  expect(error?.message).toBe(message);
+});
+
+test("onFailure is retried beyond the bound of its job", async () => {
+  await play("marks", (context) =>
+    context.step("mark", () => (seen.length < 3 ? fail() : see("marked"))),
+  );
+
+  expect(seen.slice(3)).toEqual(["marked"]);
+});
+
+test.each<[string, string | Uint8Array<ArrayBuffer> | undefined, unknown[]]>([
+  ["Jobs/empty", undefined, ["acme", undefined]],
+  ["Jobs/parsed", "{}", ["acme", { to: "ada" }]],
+  ["Jobs/parsed", '{"to":1}', []],
+  ["Jobs/bytes", Uint8Array.of(255, 0), ["acme", Uint8Array.of(255, 0)]],
+  ["Flow/a/run", '"größer"', ["acme", "größer"]],
+  ["Jobs/empty_onFailure", '{"input":"1"}', []],
+])("after %s with %s, onFailure has got %j", async (path, body, expected) => {
+  const type = typeof body === "string" ? "application/json" : "application/octet-stream";
+  const content = body === undefined ? {} : { body, headers: { "content-type": type } };
+
+  await fetch(`${server.baseUrl()}/restate/scope/acme/send/${path}`, {
+    method: "POST",
+    ...content,
+  });
+  await server.time.advance("1m");
+
+  expect(seen).toEqual(expected);
+});
+
+test("a failed item of a fan-out runs the task's onFailure", async () => {
+  await play("plain", (context) => context.fanOut(item, ["a"]));
+
+  expect(seen).toEqual([undefined, "a"]);
+});
+
+test("a sleep and a send end at their times, also if those are replayed later", async () => {
+  const { state } = await play("plain", async (context) => {
+    const at = new Date(startMs + 60_000);
+    context.serviceSendClient(jobs).remind(stet.sendOptions({ at }));
+    await context.sleep(await context.step("plan", () => new Date(startMs + 90_000)));
+    seeSecond();
+  });
+
+  expect([state, ...seen]).toEqual(["succeeded", 60, 90]);
+});
+
+test("the app finds and cancels a delayed call by its key, and another tenant does not", async () => {
+  const { send, find } = client().tenant("acme").service<typeof jobs>("Jobs");
+  await send.remind(undefined, { idempotencyKey: "team 7", delay: { minutes: 1 } });
+  await send.remind(undefined, { idempotencyKey: "team 8", delay: { minutes: 2 } });
+  const foreign = client().tenant("other").service<typeof jobs>("Jobs").find.remind("team 8");
+
+  expect(await find.remind("team 7").status()).toEqual({ state: "pending" });
+  await find.remind("team 7").cancel();
+  await expect(foreign.cancel()).rejects.toMatchObject({ kind: "not-found" });
+  await server.time.advance("1h");
+
+  expect(seen).toEqual([120]);
+});
