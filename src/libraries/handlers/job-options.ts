@@ -80,7 +80,10 @@ function checkRetry({ maxAttempts, initialInterval, maxInterval, ...others }: Re
 }
 
 /** With the defaults, three attempts span 45 s, which outlasts the restart of a receiver. */
-export function intervalsOf({ initialInterval, maxInterval }: Retry) {
-  const firstMs = durationMs(initialInterval ?? 15_000);
+export function intervalsOf(
+  { initialInterval, maxInterval }: Retry,
+  stepsFirst?: Duration | number,
+) {
+  const firstMs = durationMs(stepsFirst ?? initialInterval ?? 15_000);
   return { firstMs, maxMs: durationMs(maxInterval ?? Math.max(firstMs, 600_000)) };
 }

@@ -40,12 +40,12 @@ export class Job {
     this.settings = settings;
   }
 
-  /** The count starts anew after each step. Version 0.6.0 sends only the second header. */
+  /** Stet counts the failures that have named a delay, anew after each step. 0.6.0 does not. */
   get attempt(): number {
-    if (this.#hasProgress) return 1;
     const headers = this.#context.request().attemptHeaders;
-    const attempt = Number(headers.get("stet-failed-attempts")) + 1;
-    return attempt || Number(headers.get("stet-attempt") ?? 1);
+    const ofCall = Number(headers.get("stet-attempt") ?? 1);
+    if (this.settings.retry === undefined) return ofCall;
+    return this.#hasProgress ? 1 : Number(headers.get("stet-failed-attempts")) + 1 || ofCall;
   }
 
   async host<T>(handler: () => Promise<T>): Promise<T> {

@@ -44,6 +44,7 @@ const jobs = stet.service({
     capped: scripted({ retry: { maxAttempts: 3, maxInterval: { seconds: 20 } } }),
     once: scripted({ retry: { maxAttempts: 1 }, onError }),
     watched: scripted({ onError }),
+    counted: scripted({ onError: (_, { attempt }) => see(attempt) }),
     brokenHook: scripted({ onError: refuse }),
     silentHook: scripted({ onError: () => new Promise(() => undefined) }),
     session: scripted(middleware.options),
@@ -120,6 +121,20 @@ test("the delay of a RetryableError wins, and its attempts count", async () => {
   });
 
   expect(seen).toEqual([0, 7, 14]);
+});
+
+test("a step's own first delay may exceed the default of the longest", async () => {
+  const options = { initialRetryInterval: { hours: 1 } };
+
+  await play("three", (context) => context.step("post", fail, options));
+
+  expect(seen).toEqual([0, 3_600, 7_200]);
+});
+
+test("without retry, onError gets the numbers of the call's attempts", async () => {
+  await play("counted", async () => seen.length >= 3 || Promise.reject(new Error("down")));
+
+  expect(seen).toEqual([1, 2, 3]);
 });
 
 test("a plain run keeps its own retry options", async () => {
