@@ -1,5 +1,6 @@
 /** Checks of options at run time, for programs that no compiler has checked. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
+import { printCompactDuration } from "#core/model/flow/rate-text";
 import { durationMs, UNIT_MS } from "#libraries/client/duration";
 
 export { durationMs };
@@ -25,19 +26,9 @@ export function printDuration(duration: Duration | undefined, name: string): str
 export function printDuration(duration: Duration | undefined, name: string): string | undefined {
   if (duration === undefined) return undefined;
   const ms = typeof duration === "number" ? Number.NaN : durationMs(duration);
-  if (ms >= 1 && ms <= Number.MAX_SAFE_INTEGER) return printMs(Math.round(ms));
+  if (ms >= 1 && ms <= Number.MAX_SAFE_INTEGER) return printCompactDuration(Math.round(ms));
   const units = Object.keys(UNIT_MS).join(", ");
   throw new TypeError(`${name} must be a duration such as { minutes: 5 }, in ${units}`);
-}
-
-/** The server's function for this would bring its parser of durations into each app. */
-function printMs(ms: number): string {
-  let [text, restMs] = ["", ms];
-  for (const [unit, unitMs] of Object.entries(UNIT_MS)) {
-    if (restMs >= unitMs) text += `${Math.floor(restMs / unitMs)}${unitMs > 1 ? unit[0] : "ms"}`;
-    restMs %= unitMs;
-  }
-  return text;
 }
 
 export function listOf<T>(value: T | readonly T[] | undefined): readonly T[] {

@@ -186,10 +186,10 @@ type Invoke = (handler: string, input: unknown, options: SendOptions) => unknown
 function invokerOf(target: Target, verb: "call" | "send"): Invoke {
   return async (handler, json, { signal, idempotencyKey, delay, at, ...others }) => {
     const [unknown] = Object.keys(others);
-    // Another queue's option for a time or a key would start the job early, or twice.
+    // Another queue's option for a time or a key starts the job early, or twice.
     if (verb === "send" && unknown !== undefined) {
       const known = "idempotencyKey, delay, at and signal";
-      throw new TypeError(`A send has no option "${unknown}". It takes ${known}`);
+      warn(`A send ignores the option "${unknown}". It takes ${known}`);
     }
     const query = delayQuery(delayOf({ at, delay }));
     const path = pathOf(target.tenant, verb, ...target.names, handler) + query;

@@ -13,6 +13,8 @@ let seen: unknown[];
 let startMs: number;
 let script: (context: Context) => Promise<unknown>;
 let server: TestServer;
+/** The server loses the next message with this text, and its connection. */
+let lost: string | undefined;
 
 const see = (...values: unknown[]) => void seen.push(...values);
 const seeSecond = () => see(Math.round((Date.now() - startMs) / 1_000));
@@ -55,6 +57,14 @@ const jobs = stet.service({
       { retry: { maxAttempts: 1 }, onFailure: (context: Context) => script(context) },
       refuse,
     ),
+    cut: stet.handler(
+      {
+        retry: { maxAttempts: 1 },
+        options: { retryPolicy: { maxAttempts: 3 } },
+        onFailure: (context: Context) => context.step("mark", () => see("marked")),
+      },
+      (context: Context) => script(context),
+    ),
     empty: stet.handler({ onFailure: seeInput }, refuse),
     parsed: stet.handler(
       { input: z.object({ to: z.string().default("ada") }), onFailure: seeInput },
@@ -74,7 +84,12 @@ const item = stet.task({ name: "Item", scope: "none", onFailure: seeInput }, ref
 
 beforeAll(async () => {
   const services = [webhooks, jobs, flow, item];
-  server = await TestServer.start({ services, alwaysReplay: true, logger: () => undefined });
+  const fates = ({ text }: { text: string }) => {
+    if (text !== lost) return "arrives";
+    lost = undefined;
+    return "is-lost";
+  };
+  server = await TestServer.start({ services, fates, alwaysReplay: true, logger: () => undefined });
 });
 afterAll(() => server.stop());
 beforeEach(async () => {
@@ -246,6 +261,25 @@ test.each<[string, string | Uint8Array<ArrayBuffer> | undefined, unknown[]]>([
   await server.time.advance("1m");
 
   expect(seen).toEqual(expected);
+});
+
+const down = () => Promise.reject(new Error("down"));
+const FAILED = { state: "failed" };
+const PAUSED = { state: "running", paused: true };
+
+test.each<[string, string, typeof script, object]>([
+  ["message to Jobs/cut_onFailure", "code fails", down, FAILED],
+  ["result", "step fails", (context) => context.step("post", down), FAILED],
+  ["result", "code gives up", refuse, FAILED],
+  ["result", "code fails", down, PAUSED],
+  ["result", "code then succeeds", async () => lost && down(), PAUSED],
+  ["end", "code fails", down, FAILED],
+])("onFailure runs once after the loss of the %s of a job whose %s", async (text, _, job, end) => {
+  lost = `the ${text} of Jobs/cut`;
+
+  const status = await play("cut", job);
+
+  expect({ lost, seen, status }).toMatchObject({ lost: undefined, seen: ["marked"], status: end });
 });
 
 test("a failed item of a fan-out runs the task's onFailure", async () => {

@@ -1,5 +1,5 @@
 // Long steps in hosts that cut a silent response, with their default settings: `make long-steps`.
-import { globSync, mkdtempSync, writeFileSync } from "node:fs";
+import { globSync } from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -9,6 +9,7 @@ import { NodeProcess } from "#fixtures/node-process";
 import { skipWhen } from "#fixtures/skip";
 import { StetProcess } from "#fixtures/stet-process";
 import { register } from "../jobs/ways-to-serve.ts";
+import { startNginx } from "./nginx.ts";
 
 const APP = join(import.meta.dirname, "apps/slow-app.js");
 const BUN = join(import.meta.dirname, "../../../.build/bun/node_modules/@oven/*/bin/bun");
@@ -16,31 +17,6 @@ const WHEN_ASKED = skipWhen(process.env["LONG_STEPS"] !== "1", "make long-steps 
 
 let node: NodeProcess;
 const processes: StetProcess[] = [];
-
-function start(...command: string[]): StetProcess {
-  const environment = {
-    STET_DEV: "1",
-    DO_NOT_TRACK: "1",
-    PATH: `${process.env["PATH"]}:/usr/sbin`,
-  };
-  const started = new StetProcess([], { command, environment });
-  processes.push(started);
-  return started;
-}
-
-function startNginx(port: number, appPort: number): void {
-  const folder = mkdtempSync(join(node.folder, "nginx-"));
-  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
-  const text = `daemon off; master_process off; pid nginx.pid;
-    events {}
-    http {
-      access_log off;
-      ${temporary.map((name) => `${name}_temp_path ${name};`).join(" ")}
-      server { listen 127.0.0.1:${port}; location / { proxy_pass http://127.0.0.1:${appPort}; } }
-    }`;
-  writeFileSync(join(folder, "nginx.conf"), text);
-  start("nginx", "-p", folder, "-c", "nginx.conf", "-e", "stderr");
-}
 
 describe("a long job runs once, with and without a step", WHEN_ASKED, () => {
   beforeAll(async () => {
@@ -58,8 +34,11 @@ describe("a long job runs once, with and without a step", WHEN_ASKED, () => {
   ])("on %s %s, for %i s", { timeout: 240_000 }, async (name, place, seconds) => {
     const [port = 0, proxyPort = 0] = await findFreePorts(2);
     const [program = "bun"] = name === "Bun" ? globSync(BUN).sort() : [process.execPath];
-    const app = start(program, APP, name, `${port}`);
-    if (place !== "alone") startNginx(proxyPort, port);
+    const environment = { STET_DEV: "1", DO_NOT_TRACK: "1" };
+    const app = new StetProcess([APP, name, `${port}`], { command: [program], environment });
+    processes.push(app);
+    if (place !== "alone")
+      processes.push(startNginx(node.folder, proxyPort, `http://127.0.0.1:${port}`));
     await eventually(() =>
       register(node, `http://127.0.0.1:${place === "alone" ? port : proxyPort}`, true),
     );

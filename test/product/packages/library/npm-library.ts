@@ -33,8 +33,9 @@ const MODULE_BYTES: SizeBound = {
   unit: "bytes",
   exceptions: {
     "index.js": {
-      max: 125_000,
-      reason: "It has all features of handlers, and stays readable because users debug through it.",
+      max: 135_000,
+      reason:
+        "It has all features of handlers and jobs, and stays readable for users who debug it.",
     },
     "serve.js": {
       max: 120_000,

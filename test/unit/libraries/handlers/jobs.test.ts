@@ -39,12 +39,6 @@ test.each<[object, object, object, string]>([
   expect(() => define(service, { ...handler, onFailure }, others)).toThrow(message);
 });
 
-test("a duration is printed in all its units", () => {
-  const expiresAfter = { hours: 49, seconds: 61, milliseconds: 5 };
-
-  expect(stet.metadata({ expiresAfter })["stet.expires-after"]).toBe("2d1h1m1s5ms");
-});
-
 const chain = (...[text, ...rest]: string[]): Error | undefined =>
   text === undefined ? undefined : new Error(text, { cause: chain(...rest) });
 const circular = new Error("again");

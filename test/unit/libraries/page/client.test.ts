@@ -210,7 +210,6 @@ test.each([
 });
 
 test.each<[object, string]>([
-  [{ jobId: "a" }, 'no option "jobId". It takes idempotencyKey, delay, at and signal'],
   [{ at: new Date(0), delay: { days: 1 } }, "either at or delay"],
   [{ at: new Date("soon") }, "must be a valid Date"],
   [{ at: 5 }, "must be a valid Date"],
@@ -222,6 +221,18 @@ test.each<[object, string]>([
   await expect(send.ask("Hello", options)).rejects.toThrow(message);
 
   expect(requests).toEqual([]);
+});
+
+test("a send warns of an unknown option", async () => {
+  using log = vi.spyOn(console, "warn").mockReturnValue();
+  answerWith(five);
+
+  await send.ask("Hello", { idempotencyKey: "a" });
+  await send.ask("Hello", { jobId: "a" } as object);
+
+  expect(log.mock.calls).toEqual([
+    ['[stet] A send ignores the option "jobId". It takes idempotencyKey, delay, at and signal'],
+  ]);
 });
 
 test("find names the object, the tenant and the key as a send spells it", async () => {
