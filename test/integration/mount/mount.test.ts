@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { signingVariables } from "#fixtures/closed-service";
 import { NodeProcess } from "#fixtures/node-process";
-import { type AppName, COMMANDS, startApp, startProxy } from "./web-app.ts";
+import { type AppName, COMMANDS, post, startApp, startProxy } from "./web-app.ts";
 
 const WAIT = { timeout: 50_000, interval: 100 };
 
@@ -28,15 +28,6 @@ afterAll(async () => {
   await node?.dispose();
   rmSync(folder, { recursive: true });
 });
-
-async function post(url: string, body?: unknown) {
-  const headers = { "content-type": "application/json", accept: "application/json" };
-  const content = body === undefined ? {} : { headers, body: JSON.stringify(body) };
-  const response = await fetch(url, { method: "POST", ...content });
-  const text = await response.text();
-  if (!response.ok) throw new Error(`${response.status} ${text}`);
-  return JSON.parse(text);
-}
 
 const register = (url: string) =>
   post(`${node.admin}/deployments`, { uri: `${url}/api/stet`, use_http_11: true });

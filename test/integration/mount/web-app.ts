@@ -29,6 +29,15 @@ export const COMMANDS = {
 };
 export type AppName = keyof typeof COMMANDS;
 
+export async function post(url: string, body?: unknown) {
+  const headers = { "content-type": "application/json", accept: "application/json" };
+  const content = body === undefined ? {} : { headers, body: JSON.stringify(body) };
+  const response = await fetch(url, { method: "POST", ...content });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${response.status} ${text}`);
+  return JSON.parse(text);
+}
+
 export async function startApp(name: AppName, folder: string, variables: object) {
   const [port = 0] = await findFreePorts(1);
   const [program = "", ...words] = COMMANDS[name].map((word) => word.replace(/PORT$/, `${port}`));

@@ -1,5 +1,7 @@
 """Typed access to the features of Stet, for handlers of the official Restate SDK."""
 
+from restate.exceptions import RetryableError, TerminalError
+
 from ._client import (
     Client,
     Invocation,
@@ -20,10 +22,13 @@ from ._context import (
 )
 from ._definitions import Service, VirtualObject, Workflow
 from ._draft_writer import Draft
+from ._failures import ErrorInfo, Retry, StepInfo
 from ._fan_out import ItemError, ItemFailure, ItemSuccess, Progress, Task
+from ._jobs import Failure
 from ._limit import Budget, KeyedLimit, Limit, Rate, Rule, limit
 from ._links import ApprovalRequest
 from ._lists import ListedObject, ListPage, UnreadableObject
+from ._logger import get_logger
 from ._metadata import Batch, Debounce, Tool, handler_metadata, metadata
 from ._mount import asgi, django_path
 from ._operation import CancelledError, StepTimeoutError
@@ -51,6 +56,8 @@ __all__ = [
     "Debounce",
     "Draft",
     "EndUserToken",
+    "ErrorInfo",
+    "Failure",
     "Field",
     "Invocation",
     "InvocationStatus",
@@ -68,12 +75,15 @@ __all__ = [
     "ProviderError",
     "ProviderErrorKind",
     "Rate",
+    "Retry",
+    "RetryableError",
     "Rule",
     "Schedule",
     "Sent",
     "Service",
     "SharedStream",
     "State",
+    "StepInfo",
     "StepTimeoutError",
     "StetError",
     "Stream",
@@ -83,6 +93,7 @@ __all__ = [
     "SyncInvocation",
     "SyncSent",
     "Task",
+    "TerminalError",
     "TokenError",
     "Tool",
     "UnreadableObject",
@@ -96,6 +107,7 @@ __all__ = [
     "create_token",
     "django_path",
     "extend",
+    "get_logger",
     "handler_metadata",
     "heartbeat",
     "limit",

@@ -4,15 +4,24 @@ import copy
 import dataclasses
 import json
 import math
-import re
 import uuid
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any, ClassVar, Generic, Literal, Self, TypedDict, TypeVar, TypeVarTuple, Unpack
 
-from ._client_requests import Request, StetError, call_request, handler_of, path_of, reader_of
+from ._client_requests import (
+    Request,
+    StetError,
+    call_request,
+    checked_idempotency_key,
+    handler_of,
+    path_of,
+    reader_of,
+    target_of,
+)
 from ._client_session import Session, Settings
+from ._times import delay_of
 
 T = TypeVar("T")
 Input = TypeVarTuple("Input")
@@ -35,6 +44,8 @@ class InvocationStatus:
     state: _State
     """A `pending` call waits for its time, key or limit. A `running` one may sleep or retry."""
     error: Failure | None = None
+    paused: bool = False
+    """True if the call goes on only when an operator resumes it, as after its last retry."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +64,7 @@ class Invocation(Generic[T]):
         answer = json.loads(await Session(self._settings).send(self._request("status")))
         if error := answer.get("error"):
             return InvocationStatus("failed", Failure(error["code"], error["message"]))
-        return InvocationStatus(_STATES[answer["stage"]])
+        return InvocationStatus(_STATES[answer["stage"]], paused=answer.get("paused", False))
 
     async def cancel(self) -> None:
         """Returns when the cancellation is durable. The handler may still be cleaning up."""
@@ -167,12 +178,10 @@ class _BaseClient:
         input: tuple[Any, ...],
         key: str | None,
         idempotency_key: str | None,
-        delay: timedelta | None,
+        delay: timedelta,
     ) -> Sent[T]:
         request = call_request("send", handler, input, key, self._settings.tenant)
-        if delay is not None and not isinstance(delay, timedelta):
-            raise TypeError("delay must be a timedelta, such as timedelta(minutes=5)")
-        if delay is not None and delay > timedelta():
+        if delay:
             query = f"?delay={math.ceil(delay / timedelta(milliseconds=1))}ms"
             request = request._replace(path=request.path + query)
         session = Session(self._settings)
@@ -186,6 +195,15 @@ class _BaseClient:
 
         _require_text(id, "id")
         return Sent(self._settings, reader_of(handler), request, id)
+
+    def _find(
+        self, handler: Callable[..., Awaitable[T]], idempotency_key: str, key: str | None
+    ) -> Invocation[T]:
+        body = target_of(handler, idempotency_key, key, self._settings.tenant)
+        read = reader_of(handler)
+        return Invocation(
+            self._settings, read, lambda verb: Request("POST", f"/restate/{verb}", body)
+        )
 
     def _workflow(self, run: Callable[..., Awaitable[T]], key: str) -> Invocation[T]:
         def request(verb: str) -> Request:
@@ -220,13 +238,20 @@ class Client(_BaseClient):
         key: str | None = None,
         idempotency_key: str | None = None,
         delay: timedelta | None = None,
+        at: datetime | None = None,
     ) -> Sent[T]:
-        """Returns as soon as the call is durable."""
-        return await self._send(handler, input, key, idempotency_key, delay)
+        """Returns as soon as the call is durable. It starts after `delay`, or at the time `at`."""
+        return await self._send(handler, input, key, idempotency_key, delay_of(delay, at))
 
     def invocation(self, handler: Callable[..., Awaitable[T]], id: str) -> Invocation[T]:
         """Selects a call by its id. The handler gives the result its type."""
         return self._invocation(handler, id)
+
+    def find(
+        self, handler: Callable[..., Awaitable[T]], idempotency_key: str, *, key: str | None = None
+    ) -> Invocation[T]:
+        """Selects the call that was started with this idempotency key, also a delayed one."""
+        return self._find(handler, idempotency_key, key)
 
     def workflow(self, run: Callable[..., Awaitable[T]], key: str) -> Invocation[T]:
         """Selects the run of a workflow by its main handler and its key."""
@@ -254,12 +279,18 @@ class SyncClient(_BaseClient):
         key: str | None = None,
         idempotency_key: str | None = None,
         delay: timedelta | None = None,
+        at: datetime | None = None,
     ) -> SyncSent[T]:
-        sent = _run(self._send(handler, input, key, idempotency_key, delay))
+        sent = _run(self._send(handler, input, key, idempotency_key, delay_of(delay, at)))
         return SyncSent(sent, sent.id)
 
     def invocation(self, handler: Callable[..., Awaitable[T]], id: str) -> SyncInvocation[T]:
         return SyncInvocation(self._invocation(handler, id))
+
+    def find(
+        self, handler: Callable[..., Awaitable[T]], idempotency_key: str, *, key: str | None = None
+    ) -> SyncInvocation[T]:
+        return SyncInvocation(self._find(handler, idempotency_key, key))
 
     def workflow(self, run: Callable[..., Awaitable[T]], key: str) -> SyncInvocation[T]:
         return SyncInvocation(self._workflow(run, key))
@@ -287,9 +318,7 @@ def _idempotency_key(handler: Any, given: str | None) -> str | None:
     """The run of a workflow takes none, since its key identifies it."""
     if given is None:
         return None if _is_run(handler) else uuid.uuid4().hex
-    if isinstance(given, str) and re.fullmatch(r"[!-~]([ -~]*[!-~])?", given):
-        return given
-    raise TypeError("idempotency_key must be a str of printable ASCII, and not empty")
+    return checked_idempotency_key(given)
 
 
 def _require_text(value: object, name: str) -> None:

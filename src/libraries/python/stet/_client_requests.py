@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Literal, NamedTuple
 from urllib.parse import quote
@@ -11,6 +12,7 @@ import httpx2
 from restate.handler import Handler, handler_from_callable
 
 from ._http import UNUSED_TLS, default_tls
+from ._json import present
 
 ErrorKind = Literal["unauthorized", "forbidden", "not-found", "refused", "failed", "unreachable"]
 
@@ -88,14 +90,43 @@ def call_request(
 ) -> Request:
     handler = handler_of(function)
     service, io = handler.service_tag, handler.handler_io
+    _check_key(handler, key)
+    path = path_of(tenant, verb, service.name, *([] if key is None else [key]), handler.name)
+    body = io.input_serde.serialize(*input) if input else b""
+    return Request("POST", path, body, "application/json" if "*" in io.accept else io.accept)
+
+
+def target_of(function: Any, idempotency_key: str, key: str | None, tenant: str | None) -> bytes:
+    """Returns the body that names a call by its idempotency key."""
+    handler = handler_of(function)
+    if handler.kind == "workflow":
+        raise TypeError("The run of a workflow has no idempotency key. Use client.workflow")
+    _check_key(handler, key)
+    target = present(
+        target="idempotentInvocation",
+        service=handler.service_tag.name,
+        handler=handler.name,
+        key=key,
+        idempotencyKey=checked_idempotency_key(idempotency_key),
+        scope=tenant,
+    )
+    return json.dumps(target).encode()
+
+
+def checked_idempotency_key(given: object) -> str:
+    """A header carries such a key unchanged."""
+    if isinstance(given, str) and re.fullmatch(r"[!-~]([ -~]*[!-~])?", given):
+        return given
+    raise TypeError("idempotency_key must be a str of printable ASCII, and not empty")
+
+
+def _check_key(handler: Handler[Any, Any], key: object) -> None:
+    service = handler.service_tag
     if (key is None) != (service.kind == "service"):
         remedy = "needs a key" if key is None else "takes no key"
         raise TypeError(f"Give a key for objects and workflows only: {service.name} {remedy}")
     if not isinstance(key, str | bytes | None):
         raise TypeError(f"The key has the type {type(key).__name__}. Pass str(key)")
-    path = path_of(tenant, verb, service.name, *([] if key is None else [key]), handler.name)
-    body = io.input_serde.serialize(*input) if input else b""
-    return Request("POST", path, body, "application/json" if "*" in io.accept else io.accept)
 
 
 def path_of(tenant: str | None, *parts: str) -> str:

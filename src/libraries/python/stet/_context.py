@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 import functools
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import (
     TYPE_CHECKING,
     Any,
@@ -22,7 +22,7 @@ import restate
 from restate import RestateDurableFuture, TerminalError
 from restate.serde import Serde
 
-from . import _branches, _links, _tasks
+from . import _branches, _links, _sdk_runs, _tasks
 from ._fan_out import Item, ItemResults, Task, Value, fan_out
 from ._json import present, read
 from ._limit import Limit, Unit
@@ -36,6 +36,7 @@ from ._sdk_internals import is_mock
 from ._state import Condition, Field, State
 from ._steps import Action, StepOptions, limited_step, plain_step
 from ._streams import Stream
+from ._times import SENDS, Timed, send_arguments, time_until
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -94,7 +95,8 @@ class Features:
         """
 
         def create() -> Operation[Any]:
-            step = functools.partial(plain_step, Action(name, action, args, options))
+            context = self._scheduler.context
+            step = functools.partial(plain_step, Action(context, name, action, args, options))
             return limited_step(self._scheduler, options, step)
 
         return self._scheduler.step(name, options.get("timeout"), create)
@@ -257,7 +259,7 @@ class Features:
 # The classes from here to `_Extension` are only for annotations, and have no instances.
 
 
-class Context(Features, restate.Context):
+class Context(Features, Timed, restate.Context):
     """The context of a service's handler."""
 
 
@@ -319,7 +321,15 @@ class _Extension(Features):
 
     def _forward(self, method: str, /, *args: object, **options: object) -> object:
         self._scheduler.require_usable(f"context.{method}")
-        return getattr(self._scheduler.context, method)(*args, **options)
+        context = self._scheduler.context
+        if method in SENDS:
+            args, options = send_arguments(method, args, options)
+        elif method in ("run", "run_typed") and self._scheduler.rounds is not None:
+            return getattr(_sdk_runs, method)(context, *args, **options)
+        return getattr(context, method)(*args, **options)
+
+    def sleep(self, delta: timedelta | datetime, *args: object, **options: object) -> object:
+        return self._forward("sleep", time_until(delta), *args, **options)
 
     def get(self, name: State[Any] | str, *args: object, **options: object) -> object:
         if isinstance(name, State):
@@ -347,6 +357,11 @@ async def host(context: restate.Context, handler: Callable[[Any], Awaitable[T]])
         return await handler(extend(context))
     rounds = Rounds(context, is_hosted=True)
     return await rounds.host(lambda: handler(_attach(context, rounds)))
+
+
+def rounds_of(context: restate.Context) -> Rounds | None:
+    extension: _Extension | None = getattr(context, _EXTENSION, None)
+    return None if extension is None else extension._scheduler.rounds
 
 
 def _attach(context: restate.Context, rounds: Rounds) -> _Extension:

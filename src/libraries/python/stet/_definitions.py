@@ -3,11 +3,21 @@
 import contextlib
 import functools
 import inspect
-from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, Concatenate, Generic, Literal, TypeVar, Unpack, overload
+from typing import (
+    Any,
+    Concatenate,
+    Generic,
+    Literal,
+    ParamSpec,
+    Protocol,
+    TypeVar,
+    Unpack,
+    overload,
+)
 
 import restate
 from restate import InvocationRetryPolicy, TerminalError
@@ -21,8 +31,9 @@ from ._context import (
     ObjectSharedContext,
     WorkflowContext,
     WorkflowSharedContext,
-    host,
 )
+from ._failures import FailureOptions, Retry
+from ._jobs import ON_FAILURE_SUFFIX, Failure, Job, KeptInput, as_one_step, failure_handler
 from ._limit import Unit
 from ._metadata import (
     CALL_OPTIONS,
@@ -41,15 +52,27 @@ from ._sdk_internals import require_known_sdk
 from ._serde import PayloadSerde, checked_json
 from ._state import Field
 
-_Result = Awaitable[object]
-Handler = TypeVar("Handler", bound=Callable[Concatenate[Context, ...], _Result])
-Exclusive = TypeVar("Exclusive", bound=Callable[Concatenate[ObjectContext, ...], _Result])
-Shared = TypeVar("Shared", bound=Callable[Concatenate[ObjectSharedContext, ...], _Result])
-Main = TypeVar("Main", bound=Callable[Concatenate[WorkflowContext, ...], _Result])
-Other = TypeVar("Other", bound=Callable[Concatenate[WorkflowSharedContext, ...], _Result])
+T = TypeVar("T")
+Input = ParamSpec("Input")
+Given_co = TypeVar("Given_co", covariant=True)
+_Handler = Callable[Concatenate[Any, Input], Coroutine[Any, Any, T]]
+_GROUPINGS = frozenset({"debounce", "batch", "singleton"})
 
 
-class _Options(CallOptions[Unit], Generic[Unit], total=False):
+class _Decorator(Protocol[Given_co]):
+    """Takes an async function, or a plain one, which then runs as one step in a thread."""
+
+    @overload
+    def __call__(
+        self, function: Callable[Concatenate[Given_co, Input], Awaitable[T]], /
+    ) -> _Handler[Input, T]: ...
+    @overload
+    def __call__(
+        self, function: Callable[Concatenate[Given_co, Input], T], /
+    ) -> _Handler[Input, T]: ...
+
+
+class _Options(CallOptions[Unit], FailureOptions, Generic[Unit], total=False):
     """Adds the options that the SDK has for both services and handlers."""
 
     metadata: Mapping[str, str]
@@ -66,7 +89,13 @@ class _ServiceOptions(_Options[Unit], Generic[Unit], total=False):
     idempotency_retention: timedelta
 
 
-class _HandlerOptions(_Options[Unit], Generic[Unit], total=False):
+class JobOptions(_Options[Unit], Generic[Unit], total=False):
+    on_failure: Callable[[Any, Any, Failure], object]
+    """Runs as a call of its own after the final failure, with a context, the input and the failure.
+    It does not run after a cancellation or a kill."""
+
+
+class _HandlerOptions(JobOptions[Unit], Generic[Unit], total=False):
     tool: str | Tool
     """Offers the handler to MCP clients, under this name."""
     schedule: Schedule | Sequence[Schedule]
@@ -113,6 +142,8 @@ class _Definition:
         require_known_sdk()
         self.name = name
         self._on_expiry = settings.get("on_expiry")
+        self._options = options
+        _failure_options(options, f"The service {name}")
         own, others = _split(options)
         others["metadata"] = {**others.get("metadata", {}), **metadata(**settings, **own)}
         self._sdk = kind(name, **others)
@@ -124,40 +155,91 @@ class _Definition:
 
     def _decorator(
         self, register: Callable[..., Any], name: str | None, options: Mapping[str, Any]
-    ) -> Callable[[Any], Any]:
+    ) -> _Decorator[Any]:
         if callable(name):
             raise TypeError(f"A handler of {self.name} lacks the parentheses of its decorator")
 
         def decorate(function: Any) -> Any:
-            owner = f"The handler {self.name}/{name or function.__name__}"
-            signature = inspect.signature(function, eval_str=True)
-            inputs = [each.annotation for each in signature.parameters.values()][1:]
-            if len(inputs) > 1 or not inspect.iscoroutinefunction(function):
-                raise TypeError(f"{owner} must be async, and take a context and at most one input")
-            input_type, output_type = (*inputs, None)[0], signature.return_annotation
-            own, others = _split(options)
-            of_calls = call_metadata(own, input_type, output_type, owner)
-            of_tool = tool_metadata(others.pop("tool", None), owner)
-            others["metadata"] = {**others.get("metadata", {}), **of_calls, **of_tool}
-            others["metadata"][ORDER_METADATA] = ORDER
-            if "schedule" in others:
-                serde = others.get("input_serde") or PayloadSerde(input_type, "The input")
-                others["metadata"] |= schedule_metadata(others.pop("schedule"), serde, owner)
-            described = None
-            if "input_serde" not in others:
-                require_readable(input_type, f"{owner} has no input_serde, and its input")
-                others["input_serde"] = _InputSerde(input_type, "The input")
-                if inputs and "stet.tool" in others["metadata"]:
-                    described = _described_input(input_type, owner)
-            if "output_serde" not in others:
-                require_readable(output_type, f"{owner} has no output_serde, and its result")
-                others["output_serde"] = PayloadSerde(output_type, "The result")
-            registered = register(name=name, **others)(_with_features(function))
-            if described is not None:
-                self._sdk.handlers[name or function.__name__].handler_io.input_type = described
-            return registered
+            own_name = name or function.__name__
+            owner = f"The handler {self.name}/{own_name}"
+            failures = _failure_options({**self._options, **options}, owner)
+            return self._add(register, own_name, function, options, failures)
 
         return decorate
+
+    def _add(
+        self,
+        register: Callable[..., Any],
+        name: str,
+        function: Any,
+        options: Mapping[str, Any],
+        failures: FailureOptions,
+    ) -> Any:
+        owner = f"The handler {self.name}/{name}"
+        if not inspect.iscoroutinefunction(function):
+            if "output_serde" in options:
+                raise TypeError(f"{owner} has an output_serde, so it must be async")
+            function = as_one_step(function, name, owner)
+        signature = inspect.signature(function, eval_str=True)
+        inputs = [each.annotation for each in signature.parameters.values()][1:]
+        if len(inputs) > 1:
+            remedy = "Put several values into a dataclass"
+            raise TypeError(f"{owner} must take a context and at most one input. {remedy}")
+        input_type, output_type = (*inputs, None)[0], signature.return_annotation
+        own, others = _split(options)
+        of_calls = call_metadata(own, input_type, output_type, owner)
+        of_tool = tool_metadata(others.pop("tool", None), owner)
+        others["metadata"] = {**others.get("metadata", {}), **of_calls, **of_tool}
+        others["metadata"][ORDER_METADATA] = ORDER
+        if "schedule" in others:
+            serde = others.get("input_serde") or PayloadSerde(input_type, "The input")
+            others["metadata"] |= schedule_metadata(others.pop("schedule"), serde, owner)
+        described = None
+        if "input_serde" not in others:
+            require_readable(input_type, f"{owner} has no input_serde, and its input")
+            others["input_serde"] = _InputSerde(input_type, "The input")
+            if inputs and "stet.tool" in others["metadata"]:
+                described = _described_input(input_type, owner)
+        if "output_serde" not in others:
+            require_readable(output_type, f"{owner} has no output_serde, and its result")
+            others["output_serde"] = PayloadSerde(output_type, "The result")
+        has_on_failure = others.pop("on_failure", None) is not None
+        is_keyed = not isinstance(self._sdk, restate.Service)
+        job = Job(
+            self.name, name, is_keyed, function, failures, others["output_serde"], has_on_failure
+        )
+        registered = register(name=name, **others)(_with_features(job))
+        io = self._sdk.handlers[name].handler_io
+        if described is not None:
+            io.input_type = described
+        if has_on_failure:
+            self._add_on_failure(job, options, io.input_serde if inputs else None)
+            io.input_serde = KeptInput(io.input_serde)
+        return registered
+
+    def _add_on_failure(
+        self, job: Job, options: Mapping[str, Any], serde: Serde[Any] | None
+    ) -> None:
+        """The added handler lacks the job's `retry`, so that it outlasts an outage."""
+        owner, name = f"The handler {self.name}/{job.name}", job.name + ON_FAILURE_SUFFIX
+        for each in (self._options, options):
+            if getattr(each.get("invocation_retry_policy"), "on_max_attempts", None) == "kill":
+                problem = "has on_failure, which does not run after the kill of its retry policy"
+                raise TypeError(f"{owner} {problem}. Use the option retry instead")
+        for grouping in _GROUPINGS & self._options.keys():
+            problem = f"has on_failure, whose calls its service's {grouping} would combine"
+            raise TypeError(f"{owner} {problem}. Give {grouping} to the handler")
+        if name in self._sdk.handlers:
+            raise TypeError(f"{owner} has on_failure, which needs the name {name}. Rename that")
+
+        def read(data: bytes) -> object:
+            return None if serde is None else _require_right(serde.deserialize(data))
+
+        kept = {it: options[it] for it in options.keys() & {"kind", "invocation_context_managers"}}
+        failures = job.options.copy()
+        failures.pop("retry", None)
+        function = failure_handler(options["on_failure"], read, owner)
+        self._add(self._sdk.handler, name, function, {**kept, "ingress_private": True}, failures)
 
 
 def _described_input(hint: object, owner: str) -> TypeHint[Any]:
@@ -168,20 +250,36 @@ def _described_input(hint: object, owner: str) -> TypeHint[Any]:
     return TypeHint(annotation=object, generate_json_schema=lambda: schema)
 
 
-def _with_features(function: Callable[..., _Result]) -> Callable[..., _Result]:
-    @functools.wraps(function)
+def _with_features(job: Job) -> Callable[..., Awaitable[object]]:
+    @functools.wraps(job.function)
     async def handler(context: restate.Context, *given: object) -> object:
-        if given and isinstance(given[0], _WrongInput):
-            raise TerminalError(given[0].problem, 400)
-        return await host(context, lambda extended: function(extended, *given))
+        return await job.run(context, *map(_require_right, given))
 
     return handler
 
 
+def _require_right(given: object) -> object:
+    if isinstance(given, _WrongInput):
+        raise TerminalError(given.problem, 400)
+    return given
+
+
+def _failure_options(options: Mapping[str, Any], owner: str) -> FailureOptions:
+    found: Any = {it: options[it] for it in FailureOptions.__annotations__ if it in options}
+    for name, value in found.items():
+        if name == "retry" and not isinstance(value, Retry):
+            raise TypeError(f"{owner}: retry must be like stet.Retry(max_attempts=3)")
+        if name != "retry" and not callable(value):
+            raise TypeError(f"{owner}: {name} must be a function")
+    checked: FailureOptions = found
+    return checked
+
+
 def _split(options: Mapping[str, Any]) -> tuple[Any, dict[str, Any]]:
-    """Separates the options of Stet from those of the SDK."""
+    """Separates the options of calls from those of the SDK, and drops those for failures."""
     own = {name: value for name, value in options.items() if name in CALL_OPTIONS}
-    return own, {name: value for name, value in options.items() if name not in own}
+    taken = own.keys() | FailureOptions.__annotations__.keys()
+    return own, {name: value for name, value in options.items() if name not in taken}
 
 
 class Service(_Definition):
@@ -200,7 +298,7 @@ class Service(_Definition):
         *,
         idempotency_retention: timedelta | None = None,
         **options: Unpack[_HandlerOptions[Unit]],
-    ) -> Callable[[Handler], Handler]:
+    ) -> _Decorator[Context]:
         """Adds a handler, and checks the templates of its options against its annotations."""
         register = functools.partial(self._sdk.handler, idempotency_retention=idempotency_retention)
         return self._decorator(register, name, options)
@@ -242,7 +340,7 @@ class VirtualObject(_Definition):
         idempotency_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
         **options: Unpack[_HandlerOptions[Unit]],
-    ) -> Callable[[Exclusive], Exclusive]: ...
+    ) -> _Decorator[ObjectContext]: ...
     @overload
     def handler(
         self,
@@ -252,8 +350,8 @@ class VirtualObject(_Definition):
         idempotency_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
         **options: Unpack[_HandlerOptions[Unit]],
-    ) -> Callable[[Shared], Shared]: ...
-    def handler(self, name: str | None = None, **options: Any) -> Callable[[Any], Any]:
+    ) -> _Decorator[ObjectSharedContext]: ...
+    def handler(self, name: str | None = None, **options: Any) -> _Decorator[Any]:
         """Adds a handler, and checks the templates of its options against its annotations."""
         return self._decorator(self._sdk.handler, name, options)
 
@@ -287,7 +385,7 @@ class Workflow(_Definition):
         workflow_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
         **options: Unpack[_HandlerOptions[Unit]],
-    ) -> Callable[[Main], Main]:
+    ) -> _Decorator[WorkflowContext]:
         """Adds the handler that runs once for each key."""
         more = {"workflow_retention": workflow_retention, "state_preload": state_preload}
         return self._decorator(self._sdk.main, name, {**options, **more})
@@ -299,7 +397,7 @@ class Workflow(_Definition):
         idempotency_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
         **options: Unpack[_HandlerOptions[Unit]],
-    ) -> Callable[[Other], Other]:
+    ) -> _Decorator[WorkflowSharedContext]:
         """Adds a shared handler."""
         more = {"idempotency_retention": idempotency_retention, "state_preload": state_preload}
         return self._decorator(self._sdk.handler, name, {**options, **more})

@@ -8,6 +8,7 @@ own, since an async client that a module has made works on one loop only.
 
 import asyncio
 import concurrent.futures
+import contextlib
 import contextvars
 import functools
 import os
@@ -15,13 +16,15 @@ import threading
 from collections.abc import AsyncIterator, Coroutine, Iterator
 from typing import Any, TypeVar
 
-from asgiref.sync import ThreadSensitiveContext, sync_to_async
-from django.db import close_old_connections, connections, transaction
+from asgiref.sync import sync_to_async
+from django.db import connections, transaction
 from django.http import JsonResponse, StreamingHttpResponse
 from django.urls import path
 
-from . import _steps, _wsgi
-from ._mount import AsgiApp
+from . import _wsgi
+from ._app import AsgiApp
+from ._mount import WSGI
+from ._serve import report
 
 T = TypeVar("T")
 
@@ -29,20 +32,45 @@ _DISCONNECT_POLL_SECONDS = 0.25
 #: An event loop holds its tasks only weakly.
 _tasks: set[asyncio.Task[None]] = set()
 _loop_lock = threading.Lock()
+_report_once = functools.cache(report)
+_GEVENT = (
+    "Handlers need an event loop in a real thread, which gevent has replaced. Start Gunicorn with "
+    "--worker-class gthread --threads 8, or run the jobs in a process of their own with stet.serve"
+)
+_SYNC_WORKER = (
+    "This worker of Gunicorn serves no page during a job, and its --timeout kills a long step. "
+    "Start Gunicorn with --threads 8"
+)
 
 
 def create_path(route: str, app: AsgiApp) -> Any:
     async def view(request: Any, **_: Any) -> Any:
         if hasattr(request, "scope"):
             return await _respond_asgi(_Exchange(app, request), request)
+        # With `--preload`, Gunicorn may have read the routes before it has patched the threads.
+        if _wsgi.has_gevent():
+            return _refuse_gevent(request)
+        if "gunicorn.socket" in request.environ and not request.environ["wsgi.multithread"]:
+            _report_once(_SYNC_WORKER)
         return await sync_to_async(_respond_wsgi)(_Exchange(app, request), request)
 
+    # Under gevent, even an async view would start an event loop.
+    marked: Any = (lambda request, **_: _refuse_gevent(request)) if _wsgi.has_gevent() else view
     # The signature takes the place of a session, and a step commits before it is recorded.
-    vars(view).update(csrf_exempt=True, login_required=False)
-    marked = view
+    vars(marked).update(csrf_exempt=True, login_required=False)
     for alias in connections:
         marked = transaction.non_atomic_requests(alias)(marked)
     return path(f"{route.rstrip('/')}/<path:stet_path>".lstrip("/"), marked)
+
+
+def _refuse_gevent(request: Any) -> Any:
+    """Our event loop would share its thread with all pages, whose queries Django then refuses."""
+    _report_once(_GEVENT)
+    # A server may reset a connection with an unread body, and the node would miss the remedy.
+    with contextlib.suppress(_wsgi.UnreadableBodyError):
+        for _ in _wsgi.read_body(request):
+            pass
+    return JsonResponse({"code": "MOUNT_NOT_CONFIGURED", "message": _GEVENT}, status=503)
 
 
 class _Exchange:
@@ -51,6 +79,7 @@ class _Exchange:
     def __init__(self, app: AsgiApp, request: Any) -> None:
         headers = [(name.lower().encode(), text.encode()) for name, text in request.headers.items()]
         scope = {"type": "http", "http_version": "1.1", "path": request.path, "headers": headers}
+        scope[WSGI] = not hasattr(request, "scope")
         self._input: asyncio.Queue[Any] = asyncio.Queue()
         self._output: asyncio.Queue[Any] = asyncio.Queue()
         self._app = functools.partial(app, scope, self._input.get, self._output.put)
@@ -78,15 +107,11 @@ class _Exchange:
         self._input.put_nowait({"type": "http.disconnect"})
 
     async def _run(self) -> None:
-        # Django drops broken and old database connections only in the threads of its requests.
-        _steps.thread_cleanup.set(close_old_connections)
-        async with ThreadSensitiveContext():
-            try:
-                await self._app()
-            finally:
-                self._is_over = True
-                self._output.put_nowait(None)
-                await sync_to_async(connections.close_all)()
+        try:
+            await self._app()
+        finally:
+            self._is_over = True
+            self._output.put_nowait(None)
 
 
 async def _respond_asgi(exchange: _Exchange, request: Any) -> Any:

@@ -1,5 +1,6 @@
 """Approvals and callbacks: a handler waits until somebody uses a signed link."""
 
+import functools
 import inspect
 import json
 from collections.abc import Callable, Mapping, Sequence
@@ -13,11 +14,11 @@ from restate.serde import BytesSerde
 
 from . import _hints
 from ._durations import print_duration
+from ._failures import failures_of
 from ._json import present, read, to_json
 from ._operation import Operation, call
 from ._readable import require_readable
 from ._retries import run_step
-from ._steps import call_function
 
 Choice = TypeVar("Choice")
 
@@ -120,8 +121,13 @@ def _deliver(
     context: restate.Context, name: str, send: Callable[[Any], object], argument: object
 ) -> Operation[Any]:
     """The step records nothing, since a mail client's result may be large, or no JSON."""
+    failures = failures_of(context)
 
     async def perform() -> None:
-        await call_function(send, argument)
+        await failures.call_in_run(name, functools.partial(send, argument))
 
-    return run_step(context, name, perform)
+    try:
+        yield from run_step(context, name, perform)
+    except TerminalError as error:
+        failures.reported.append(error)
+        raise

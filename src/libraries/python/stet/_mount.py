@@ -3,33 +3,32 @@
 import functools
 import json
 import os
-from collections.abc import Awaitable, Callable, Iterable, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from typing import Any
+from collections.abc import Iterable, Sequence
+from typing import Any, Literal
 
 import restate
 
-from ._replay_log import create_app
+from ._app import AsgiApp, create_app
+from ._mount_response import Response
 from ._serve import read_keys, report
-from ._steps import thread_pool
-
-#: Each framework has types of its own for the three parameters.
-AsgiApp = Callable[[Any, Any, Any], Awaitable[None]]
 
 _NO_KEYS = (
     "This app cannot check Stet's signatures. Set REQUEST_IDENTITY_KEYS to the publickeyv1_… that "
     "your nodes log at their start. In development, set STET_DEV=1"
 )
-#: FastAPI gives its sync routes as many.
-_THREADS_MAX = 40
-#: Compression or a proxy's buffer would keep a finished step from being recorded.
-_HEADERS = [(b"cache-control", b"no-store, no-transform"), (b"x-accel-buffering", b"no")]
+#: This is below the size of the usual pools of database connections.
+_ASGI_CONCURRENCY = 8
+#: Each call holds one of the few threads or workers that also serve pages.
+_WSGI_CONCURRENCY = 2
+#: The scope of a request that a WSGI server has received has this key.
+WSGI = "stet.wsgi"
 
 
 def asgi(
     services: Iterable[restate.Servable],
     *,
     identity_keys: Sequence[str] | None = None,
+    concurrency: int | Literal["auto"] | None = "auto",
     **options: Any,
 ) -> AsgiApp:
     """Returns the app for `app.mount("/api/stet", stet.asgi(services))` in FastAPI or Starlette.
@@ -40,15 +39,19 @@ def asgi(
         services: The services, objects and workflows, as for `restate.app`.
         identity_keys: The nodes' public keys. The default is `REQUEST_IDENTITY_KEYS`, separated
             by commas.
+        concurrency: How many calls Stet runs at a time in all processes of the app, so that pages
+            have room. The default is 8, or 2 under WSGI. With None, there is no bound.
         options: Further options of `restate.app`.
     """
     if not isinstance(services, Iterable):
         raise TypeError("A mount needs a list of services, such as [greeter]")
+    if concurrency not in ("auto", None) and (type(concurrency) is not int or concurrency < 1):
+        raise ValueError("concurrency must be a whole number from 1, or None for no bound")
     # The SDK would take a proxy's HTTP/1.0 for a connection that streams both ways.
     options.setdefault("protocol", "request_response")
-    create: Callable[..., AsgiApp] = functools.partial(create_app, list(services), **options)
+    calls = concurrency if isinstance(concurrency, int) else 0
+    create = functools.partial(create_app, list(services), calls, **options)
     unchecked = create()
-    threads = ThreadPoolExecutor(_THREADS_MAX, "stet step")
 
     @functools.cache
     def endpoint() -> AsgiApp:
@@ -65,8 +68,9 @@ def asgi(
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] == "http":
-            thread_pool.set(threads)
-            await _respond(endpoint(), scope, receive, send)
+            default = _WSGI_CONCURRENCY if scope.get(WSGI) else _ASGI_CONCURRENCY
+            bound = default if concurrency == "auto" else concurrency
+            await Response(scope, receive, send, bound).run(endpoint())
 
     return app
 
@@ -76,34 +80,14 @@ def django_path(
     route: str = "api/stet/",
     *,
     identity_keys: Sequence[str] | None = None,
+    concurrency: int | Literal["auto"] | None = "auto",
     **options: Any,
 ) -> Any:
     """Returns an entry for Django's `urlpatterns`, under WSGI or ASGI. `asgi` has the options."""
     from ._django import create_path  # noqa: PLC0415
 
-    return create_path(route, asgi(services, identity_keys=identity_keys, **options))
-
-
-async def _respond(endpoint: AsgiApp, scope: Any, receive: Any, send: Any) -> None:
-    """Holds the head back until the body begins.
-
-    The SDK answers before it has read the journal, and some proxies stop sending a request when
-    they see its answer.
-    """
-    held: list[Any] = []
-
-    async def forward(message: Any) -> None:
-        if message["type"] == "http.response.start":
-            held.append({**message, "headers": [*message["headers"], *_HEADERS]})
-            return
-        if held:
-            await send(held.pop())
-        await send(message)
-
-    await endpoint(scope, receive, forward)
-    # Middleware expects a head even if the connection has dropped.
-    if held:
-        await send(held.pop())
+    app = asgi(services, identity_keys=identity_keys, concurrency=concurrency, **options)
+    return create_path(route, app)
 
 
 def _refusing(message: str) -> AsgiApp:

@@ -73,8 +73,9 @@ class Payer(NamedTuple):
 class ProviderFailureError(Exception):
     """Carries a sorted error from an action to the retries of its step."""
 
-    def __init__(self, found: Sorted) -> None:
+    def __init__(self, found: Sorted, original: Exception) -> None:
         super().__init__(_describe(found.kind, found.status, found.code))
+        self.original = original
         delay_ms = min(found.delay_ms or 0, _DELAY_MS_MAX) or None
         self.sorted = dataclasses.replace(found, delay_ms=delay_ms)
 
@@ -144,7 +145,7 @@ def sorting(name: str, classify: Classify | None, has_cost: bool) -> Iterator[No
         text = (found.text or repr(error))[:_TEXT_CHARACTERS_MAX]
         _logger.warning('The step "%s" has got an error (%s): %s', name, found.kind, text)
         # The SDK would send a cause to Stet, in the traceback.
-        raise ProviderFailureError(found) from None
+        raise ProviderFailureError(found, error) from None
 
 
 def _classify(classify: Classify, error: Exception, known: Sorted | None) -> Sorted | None:

@@ -3,7 +3,6 @@
 import dataclasses
 import functools
 import json
-import logging
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -17,12 +16,14 @@ from restate.exceptions import RetryableError
 
 from ._abort import Abort, InterruptedRunError, interruptible
 from ._branches import StepSerde
+from ._causes import describe, with_causes
+from ._failures import failures_of, interval
 from ._json import encode, present
-from ._operation import Operation, wait
+from ._operation import AbandonedError, Operation, wait
 from ._permits import Permit, limit_error_of_record
 from ._provider_errors import Payer, ProviderFailureError, error_of_record, is_unbilled
 from ._rounds import Rounds
-from ._running_steps import run_as_step
+from ._running_steps import attempt, run_as_step
 
 Perform = Callable[[], Awaitable[object]]
 #: Runs a function under a name, with the retries that its step has.
@@ -38,7 +39,6 @@ _RETRY_KEY = "stet-retry"
 #: The metadata of a run that has given up without starting its action.
 _UNSTARTED_KEY = "stet-unstarted"
 _MILLISECOND = timedelta(milliseconds=1)
-_logger = logging.getLogger("stet")
 
 
 class RetryOptions(TypedDict, total=False):
@@ -112,7 +112,7 @@ class Runner:
             lost = self._count_of("stet-lost-attempts") if is_replaying else 0
             once = functools.partial(self._record_failure, name, perform, before, lost)
             if not is_bounded:
-                once = functools.partial(self._fail_attempt, perform)
+                once = functools.partial(self._fail_attempt, name, perform)
             # Stet has counted the lost runs as attempts.
             failures = before.failures + before.refusals - (before.lost or 0) if before else 0
             try:
@@ -121,12 +121,17 @@ class Runner:
                 refusal = limit_error_of_record(self.context, failure)
                 error = refusal or error_of_record(failure)
                 is_free = is_unbilled(failure) or _UNSTARTED_KEY in (failure.metadata or {})
-                text = (failure.metadata or {}).get(_RETRY_KEY) if is_bounded else None
+                text = (failure.metadata or {}).get(_RETRY_KEY)
+                # Only the SDK knows which run is the last within a duration.
+                is_reported = is_bounded or "max_duration" not in self.retries
+                is_reported &= refusal is None and not isinstance(failure, AbandonedError)
             after = None if text is None else _Progress(**json.loads(text))
             # The journals of 0.5.0 only count their refusals.
             if is_free or (after and after.refusals > (before.refusals if before else 0)):
                 self.permit.refund()
             if after is None:
+                if is_reported:
+                    failures_of(self.context).reported.append(error)
                 raise error
             self.permit.release()
             before = after
@@ -141,27 +146,38 @@ class Runner:
     def _count_of(self, header: str) -> int:
         return int(self.context.request().attempt_headers.get(header, 0))
 
-    async def _fail_attempt(self, perform: Perform) -> object:
+    async def _report(self, name: str, error: Exception, number: int, is_final: bool) -> None:
+        original = error.original if isinstance(error, ProviderFailureError) else error
+        await failures_of(self.context).report(original, name, number, is_final)
+
+    async def _fail_attempt(self, name: str, perform: Perform) -> object:
         """Runs the action of a step that follows the handler's retry policy."""
         self.permit.require_paid()
         try:
             return await interruptible(perform)
-        except ProviderFailureError as error:
-            kind, delay_ms = error.sorted.kind, error.sorted.delay_ms
-            message = error.message_for(self._payer, is_repeat=False)
-            if kind == "hopeless":
-                raise error.record(message) from None
-            if kind != "busy":
-                raise RuntimeError(message) from None
-            # Stet would wait as long as the message asks.
-            if (delay_ms or 0) * _MILLISECOND > self._max_duration:
-                raise error.record(message) from None
-            earlier = max(self._count_of("stet-attempt") - 1, 0)
-            # A requested delay never counts against the policy, which has to pause a call at last.
-            if delay_ms is None and earlier >= _FREE_REFUSALS_MAX:
-                raise RetryableError(message) from None
-            delay = min(_refusal_delay(delay_ms, earlier), self._max_duration)
-            raise RetryableError(message, retry_after=delay) from None
+        except Exception as error:
+            outcome = self._outcome_of(error)
+            await self._report(name, error, attempt(), isinstance(outcome, TerminalError))
+        raise outcome
+
+    def _outcome_of(self, error: Exception) -> Exception:
+        if not isinstance(error, ProviderFailureError):
+            return error if isinstance(error, TerminalError) else with_causes(error)
+        kind, delay_ms = error.sorted.kind, error.sorted.delay_ms
+        message = error.message_for(self._payer, is_repeat=False)
+        if kind == "hopeless":
+            return error.record(message)
+        if kind != "busy":
+            return RuntimeError(message)
+        # Stet would wait as long as the message asks.
+        if (delay_ms or 0) * _MILLISECOND > self._max_duration:
+            return error.record(message)
+        earlier = max(self._count_of("stet-attempt") - 1, 0)
+        # A requested delay never counts against the policy, which has to pause a call at last.
+        if delay_ms is None and earlier >= _FREE_REFUSALS_MAX:
+            return RetryableError(message)
+        delay = min(_refusal_delay(delay_ms, earlier), self._max_duration)
+        return RetryableError(message, retry_after=delay)
 
     async def _record_failure(
         self, name: str, perform: Perform, recorded: _Progress | None, lost: int
@@ -178,30 +194,31 @@ class Runner:
             before = dataclasses.replace(before, failures=before.failures + lost, lost=all_lost)
             # The first lost run is always repeated, since a step has to survive a crash.
             if all_lost > 1 and before.failures >= self.retries["max_attempts"]:
-                raise TerminalError(
+                spent = TerminalError(
                     f'The step "{name}" has used up its attempts. {all_lost} of them ended without '
                     "a result, as after a crash, a timeout or a result that is too large",
                     metadata={_UNSTARTED_KEY: ""},
                 )
+                await self._report(name, spent, before.failures + before.refusals, is_final=True)
+                raise spent
+        number = before.failures + before.refusals + 1
         try:
             # An action that its own code cancels then fails like any other.
             return await interruptible(perform)
-        except TerminalError:
+        except TerminalError as error:
+            await self._report(name, error, number, is_final=True)
             raise
         except Exception as error:
             after = self._plan_retry(error, before)
-            message = error.message if isinstance(error, RetryableError) else repr(error)
+            await self._report(name, error, number, is_final=after is None)
             metadata = {_RETRY_KEY: encode(present(**vars(after))).decode()} if after else None
-            record = TerminalError(message, metadata=metadata)
             if isinstance(error, ProviderFailureError):
                 message = error.message_for(self._payer, is_repeat=before.refusals > 0)
-                record = error.record(message, metadata)
-            elif after is None:
-                raise
+                raise error.record(message, metadata) from error
             if after is not None:
-                delay_ms = after.delayMs
-                _logger.warning('The step "%s" runs again in %d ms: %s', name, delay_ms, message)
-            raise record from error
+                raise TerminalError(describe(error), metadata=metadata) from error
+            last = with_causes(error)
+        raise last
 
     def _plan_retry(self, error: Exception, before: _Progress) -> _Progress | None:
         """Returns None if no retry is left."""
@@ -225,7 +242,7 @@ class Runner:
         return self.retries.get("max_duration", timedelta.max)
 
     def _delay(self, error: Exception, before: _Progress) -> timedelta:
-        usual = _interval(self.retries, before.failures + before.refusals)
+        usual = interval(self.retries, before.failures + before.refusals)
         if isinstance(error, RetryableError) and error.retry_after is not None:
             return error.retry_after
         if not isinstance(error, ProviderFailureError) or error.sorted.kind == "operator":
@@ -246,13 +263,3 @@ def _refusal_delay(asked_ms: int | None, earlier: int) -> timedelta:
     """The least delay doubles, so that no header can use up the free refusals at once."""
     least_ms = (1_000 if asked_ms is None else 250) << min(earlier, _FREE_REFUSALS_MAX)
     return max(asked_ms or 0, min(least_ms, _REFUSAL_DELAY_MS_MAX)) * _MILLISECOND
-
-
-def _interval(retries: RetryOptions, earlier_retries: int) -> timedelta:
-    """The defaults are those of the SDK's `run`."""
-    initial = retries.get("initial_retry_interval", timedelta(milliseconds=50))
-    longest = retries.get("max_retry_interval", timedelta(seconds=10))
-    try:
-        return min(initial * retries.get("retry_interval_factor", 2) ** earlier_retries, longest)
-    except OverflowError:
-        return longest

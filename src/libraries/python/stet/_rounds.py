@@ -102,7 +102,7 @@ class Rounds:
         try:
             await _first_of(child, loop.closed)
             error = _failure_of(child) if child.done() else None
-            if error is not None and not _is_terminal(error):
+            if error is not None and terminal_cause(error) is None:
                 loop.stop(None)
             if not loop.is_halted:
                 await _first_of(self._finish_steps(), loop.closed)
@@ -296,8 +296,8 @@ def _failure_of(task: asyncio.Future[Any]) -> BaseException | None:
     return error
 
 
-def _is_terminal(error: BaseException | None) -> bool:
+def terminal_cause(error: BaseException | None) -> TerminalError | None:
     """The SDK also takes an error for terminal if its cause is."""
     while error is not None and not isinstance(error, TerminalError | RetryableError):
         error = error.__cause__
-    return isinstance(error, TerminalError)
+    return error if isinstance(error, TerminalError) else None

@@ -37,12 +37,14 @@ class _RunningSteps:
         self._connection: Connection | None = None
         self._sending: asyncio.Task[None] | None = None
         self._has_warned = False
+        self._keeps_connection = True
 
-    def beat(self) -> None:
+    def beat(self, keeps_connection: bool = True) -> None:
         """Any thread may call this. Nodes before version 0.6.0 send no token."""
         now = monotonic()
         if now >= self._due_at and _TOKEN_HEADER in self.headers:
             self._due_at = now + _INTERVAL_SECONDS
+            self._keeps_connection = keeps_connection
             self._loop.call_soon_threadsafe(self._start_sending)
 
     def on_state(self, state: str | None) -> None:
@@ -80,6 +82,8 @@ class _RunningSteps:
         ingress = find_ingress_url(self.headers)
         self._connection = self._connection or Connection(ingress.url)
         headers = {name: self.headers[name] for name in _HEADERS if name in self.headers}
+        if not self._keeps_connection:
+            headers["connection"] = "close"
         try:
             async with asyncio.timeout(_REQUEST_SECONDS_MAX):
                 answer = await self._connection.post("/stet.heartbeat", b"", headers)
@@ -134,6 +138,12 @@ def heartbeat() -> None:
     run = _current("stet.heartbeat")
     run.abort.raise_if_aborted()
     run.steps.beat()
+
+
+def beat_while_queued() -> None:
+    """Thousands of steps may wait for a thread, so none of them keeps a socket open."""
+    if (run := _run.get(None)) is not None:
+        run.steps.beat(keeps_connection=False)
 
 
 def attempt() -> int:

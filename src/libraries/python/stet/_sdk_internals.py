@@ -317,7 +317,7 @@ def _report_retry(method: Callable[..., object], /, *args: Any, **options: Any) 
     try:
         method(*args, **options)
     except Exception as error:
-        _logger.error("The attempt has failed: %s", error)
+        _logger.warning("The attempt has failed: %s", error)
         raise require_known_sdk().exceptions.SdkInternalException() from error
 
 

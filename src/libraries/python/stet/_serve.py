@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import restate
 from restate.server import install_shutdown_hook
 
-from ._replay_log import create_app
+from ._app import create_app
 
 if TYPE_CHECKING:
     from ._draining_server import DrainingServer

@@ -1,15 +1,15 @@
 """Steps that may have a limit, and that back off when their provider is busy."""
 
-import asyncio
-import contextvars
+import functools
 import inspect
 from collections.abc import Callable
-from concurrent.futures import Executor
 from datetime import timedelta
 from typing import Any, Generic, TypeVar
 
+import restate
 from restate import TerminalError
 
+from ._failures import failures_of
 from ._json import present, read, to_json
 from ._limit import Unit
 from ._operation import Operation
@@ -46,10 +46,11 @@ def limited_step(
     if not callable(options.get("classify_error") or callable):
         raise TypeError("The option classify_error of a step must be a function")
     retries: Any = present(**{name: options.get(name) for name in RetryOptions.__annotations__})
+    context, rounds = scheduler.context, scheduler.rounds
+    retries = failures_of(context).step_defaults(retries.get("initial_retry_interval")) | retries
     if options.get("timeout") is not None:
         # No timeout could end the back-off of a whole attempt.
         retries.setdefault("max_attempts", _TIMED_ATTEMPTS_MAX)
-    context, rounds = scheduler.context, scheduler.rounds
     permit = Permit(context, options)
     runner = Runner(context, retries, options.get("timeout"), permit, rounds)
     yield from permit.acquire()
@@ -68,12 +69,14 @@ class Action:
 
     def __init__(
         self,
+        context: restate.Context,
         name: str,
         function: Callable[..., object],
         args: tuple[object, ...],
         options: StepOptions[Any, Any],
     ) -> None:
         self.name = name
+        self._failures = failures_of(context)
         self._options = options
         self._function = function
         self._args = args
@@ -86,7 +89,8 @@ class Action:
         with sorting(
             self.name, self._options.get("classify_error"), bool(self._options.get("cost"))
         ):
-            result = await call_function(self._function, *first, *self._args)
+            function = functools.partial(self._function, *first, *self._args)
+            result = await self._failures.call(self.name, function)
         try:
             if self._hint is inspect.Signature.empty and to_json(result) != result:
                 raise TypeError("its function needs a return annotation, which a lambda lacks")
@@ -119,30 +123,5 @@ def _result_type_of(function: Callable[..., object]) -> object:
     return hint
 
 
-async def call_function(function: Callable[..., object], *args: object) -> object:
-    """As in the SDK, a function that is not async runs in a thread."""
-    if inspect.iscoroutinefunction(function):
-        return await function(*args)
-    result = await asyncio.get_running_loop().run_in_executor(
-        thread_pool.get(), contextvars.copy_context().run, _call_in_thread, function, *args
-    )
-    return await result if inspect.isawaitable(result) else result
-
-
 def plain_step(action: Action, run: RunStep) -> Operation[Any]:
     return action.read((yield from run(action.name, action.perform)))
-
-
-#: A mount has a pool of its own. Long steps would fill the one in which its app resolves names.
-thread_pool = contextvars.ContextVar[Executor | None]("stet threads", default=None)
-#: A mount sets what its framework runs in a thread before and after each piece of work.
-thread_cleanup = contextvars.ContextVar[Callable[[], None]]("stet cleanup", default=lambda: None)
-
-
-def _call_in_thread(function: Callable[..., Any], *args: Any) -> Any:
-    clean_up = thread_cleanup.get()
-    clean_up()
-    try:
-        return function(*args)
-    finally:
-        clean_up()

@@ -82,7 +82,7 @@ class Stream(Generic[Message]):
                 streamed_step,
                 context,
                 self.name,
-                Action(name, action, args, options),
+                Action(context, name, action, args, options),
                 lambda message: recordable(self._message_type, message, self._owner),
                 present(reset=reset, keep=keep or None),
             )

@@ -2,14 +2,23 @@
 
 from collections.abc import Awaitable, Callable
 from datetime import timedelta
-from typing import Any, Literal, Unpack
+from typing import Any, Literal, Protocol, Unpack, overload
 
 from ._context import Context
-from ._definitions import Service, _Options
+from ._definitions import JobOptions, Service
 from ._fan_out import Item, Task, Value
 from ._fan_out_parts import run_part
 from ._limit import Unit
 from ._serde import TypedSerde
+
+
+class _Decorator(Protocol):
+    @overload
+    def __call__(
+        self, function: Callable[[Context, Item], Awaitable[Value]], /
+    ) -> Task[Item, Value]: ...
+    @overload
+    def __call__(self, function: Callable[[Context, Item], Value], /) -> Task[Item, Value]: ...
 
 
 def task(
@@ -17,8 +26,8 @@ def task(
     *,
     scope: Literal["confined", "none"] = "confined",
     idempotency_retention: timedelta | None = None,
-    **options: Unpack[_Options[Unit]],
-) -> Callable[[Callable[[Context, Item], Awaitable[Value]]], Task[Item, Value]]:
+    **options: Unpack[JobOptions[Unit]],
+) -> _Decorator:
     """Defines the work for one item of `fan_out`. It takes the options of a handler.
 
     Args:
@@ -31,7 +40,7 @@ def task(
     if options.keys() & {"input_serde", "output_serde"}:
         raise TypeError(f"The task {name} takes and returns JSON, so it can have no serde")
 
-    def decorate(function: Callable[[Context, Item], Awaitable[Value]]) -> Task[Item, Value]:
+    def decorate(function: Callable[[Context, Any], Any]) -> Task[Any, Any]:
         service = Service(name, scope="inherit" if scope == "none" else scope, ingress_private=True)
         service.handler("item", idempotency_retention=idempotency_retention, **options)(function)
 

@@ -1,8 +1,9 @@
-"""Reads what WSGI does not provide: a chunked body, and whether the client is still there."""
+"""Reads what WSGI does not provide: a chunked body, a closed connection, the kind of threads."""
 
 import contextlib
 import re
 import selectors
+import sys
 from collections.abc import Iterator
 from typing import Any
 
@@ -40,6 +41,11 @@ def has_disconnected(environ: Any) -> bool:
         selector.register(connection, selectors.EVENT_READ)
         return bool(selector.select(0))
     return False
+
+
+def has_gevent() -> bool:
+    monkey = sys.modules.get("gevent.monkey")
+    return monkey is not None and bool(monkey.is_module_patched("threading"))
 
 
 def _runserver_connection(environ: Any) -> Any:

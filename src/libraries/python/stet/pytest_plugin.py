@@ -4,8 +4,8 @@ import pkgutil
 from collections.abc import Iterator
 
 import pytest
-import restate
 
+from ._app import create_app
 from ._ingress_url import VARIABLE
 from .testing import Server
 from .testing._processes import running_server, serving
@@ -35,7 +35,7 @@ def _stet_process(stet_app: object, pytestconfig: pytest.Config) -> Iterator[Ser
     rules = pytestconfig.rootpath / "rules.toml"
     flags = [f"--rules-file={rules}"] if rules.exists() else []
     flags += pytestconfig.getini("stet_flags")
-    app = restate.app(stet_app) if isinstance(stet_app, list | tuple) else stet_app
+    app = create_app(stet_app) if isinstance(stet_app, list | tuple) else stet_app
     with serving(app) as url, running_server([f"--deployment={url}", *flags]) as server:
         yield server
 

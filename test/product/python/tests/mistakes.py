@@ -36,8 +36,13 @@ def options() -> None:
     users.of("acme")  # type: ignore[call-arg]
 
 
-@chat.handler(kind="shared")  # type: ignore[type-var]
+@chat.handler(kind="shared")  # type: ignore[arg-type]
 async def shared_but_writes(ctx: stet.ObjectContext) -> None: ...
+
+
+@chat.handler()
+def plain(ctx: stet.ObjectContext, text: str) -> Reply:
+    return Reply(len(text))
 
 
 async def steps(ctx: stet.Context) -> None:
@@ -93,4 +98,6 @@ async def clients(client: stet.Client, blocking: stet.SyncClient) -> None:
     assert_type(blocking.invocation(answer, "inv_1").attach(), Reply)
     await client.send(answer, "a", key="a")  # type: ignore[arg-type]
     blocking.call(answer, key="a")  # type: ignore[arg-type]
+    assert_type(blocking.call(plain, "a", key="a"), Reply)
+    blocking.call(plain, 7, key="a")  # type: ignore[arg-type]
     blocking.tenant(None)  # type: ignore[arg-type]

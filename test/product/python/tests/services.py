@@ -16,6 +16,7 @@ import restate
 import stet
 from stet.testing import Call, Server
 
+import failing
 import imports
 import jobs
 import shop
@@ -196,6 +197,14 @@ async def write(ctx: restate.Context) -> int:
     return reply.tokens
 
 
-app = restate.app(
-    [agent, signup, plain, helper, shop.chat, shop.desk, *jobs.services, *imports.services]
-)
+app = [
+    agent,
+    signup,
+    plain,
+    helper,
+    shop.chat,
+    shop.desk,
+    *jobs.services,
+    *imports.services,
+    *failing.services,
+]

@@ -6,7 +6,7 @@ import socket
 import socketserver
 import threading
 from collections.abc import Awaitable, Callable, Iterator
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 import httpx2
@@ -17,6 +17,7 @@ from reports import create_report, run
 from stet.testing import Server
 
 from jobs import Done, add, deliver, forward, fulfil, runs
+from services import play
 
 Handler = Callable[[Any, str], Awaitable[Done]]
 HOUR = timedelta(hours=1)
@@ -193,3 +194,60 @@ def test_what_is_no_handler_is_refused_with_a_remedy() -> None:
             blocking.call(other, "a")
         with pytest.raises(TypeError, match="not a handler"):
             blocking.workflow(other, key="a")
+
+
+@pytest.mark.parametrize("handler", [deliver, add])
+def test_a_call_for_a_time_is_found_and_cancelled_by_its_idempotency_key(
+    stet_server: Server, handler: Handler
+) -> None:
+    runs.clear()
+    acme, key = blocking.tenant("acme"), key_for(handler, "a/ü")
+    for team in ("team 7", "team 8"):
+        acme.send(handler, team, key=key, idempotency_key=team, at=datetime.now(UTC) + 2 * HOUR)
+    stet_server.advance(HOUR)
+    found = client.tenant("acme").find(handler, "team 8", key=key)
+    assert asyncio.run(found.status()).state == "pending"
+    assert error_of(blocking.find(handler, "team 8", key=key).cancel).kind == "not-found"
+
+    acme.find(handler, "team 7", key=key).cancel()
+
+    stet_server.advance(HOUR)
+    assert stet_server.tenant("acme").find(handler, "team 8", key=key).result() == Done("team 8")
+    assert runs == ["team 8"]
+
+
+def test_a_handler_sleeps_until_a_time_and_sends_for_one(stet_server: Server) -> None:
+    runs.clear()
+    times = [datetime.now(UTC) + 2 * HOUR]
+
+    async def script(ctx: stet.ObjectContext) -> str:
+        ctx.service_send(deliver, "past", -HOUR)
+        ctx.object_send(add, "a", "later", at=times[0])
+        await ctx.sleep(times[0])
+        return "awake"
+
+    call = play(stet_server, script)
+    stet_server.advance(HOUR)
+    assert (runs, blocking.invocation(deliver, call.id).status().state) == (["past"], "running")
+    # The replay sees a time that has passed, as it would by a real clock.
+    times[0] -= 3 * HOUR
+    stet_server.advance(2 * HOUR)
+
+    assert (call.result(), runs) == ("awake", ["past", "later"])
+
+
+@pytest.mark.parametrize(
+    ("message", "use"),
+    [
+        ("needs a time zone", lambda it: it.send(deliver, "a", at=datetime(2030, 1, 1))),
+        ("not both", lambda it: it.send(deliver, "a", at=datetime.now(UTC), delay=HOUR)),
+        ("goes into at", lambda it: it.send(deliver, "a", delay=datetime.now(UTC))),
+        ("at must be", lambda it: it.send(deliver, "a", at=HOUR)),
+        ("idempotency_key must", lambda it: it.find(deliver, None)),
+        ("needs a key", lambda it: it.find(add, "a")),
+        ("Use client.workflow", lambda it: it.find(fulfil, "a", key="a")),
+    ],
+)
+def test_a_wrong_time_or_key_is_refused(message: str, use: Any) -> None:
+    with pytest.raises(TypeError, match=message):
+        use(blocking)

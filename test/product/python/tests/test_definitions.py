@@ -238,6 +238,15 @@ def test_a_tool_has_its_name_its_docstring_and_the_schema_of_its_input() -> None
     assert (third["metadata"], third["input"]) == (ORDER | {"stet.tool": "count"}, {})
 
 
+def test_the_handler_for_on_failure_is_private_and_has_the_kind_of_its_job() -> None:
+    cart = stet.VirtualObject("Cart")
+    cart.handler("read", kind="shared", on_failure=lambda *_: None)(lambda ctx: None)
+
+    assert [
+        (it["name"], it["ty"], it.get("ingressPrivate")) for it in discover(cart)["handlers"]
+    ] == [("read", "SHARED", None), ("read_on_failure", "SHARED", True)]
+
+
 def define_untyped_tool() -> None:
     @stet.Service("Shop").handler(tool="buy")
     async def buy(ctx: stet.Context, cart: Any) -> None: ...
@@ -254,7 +263,33 @@ def define_with_bytes() -> None:
     async def buy(ctx: stet.Context, data: list[bytes]) -> None: ...
 
 
+def define_plain(function: Any, service: stet.Service | None = None, **options: Any) -> None:
+    (service or stet.Service("Shop")).handler("buy", **options)(function)
+
+
+def define_taken_name() -> None:
+    service = stet.Service("Shop")
+    service.handler("buy_on_failure")(lambda ctx: None)
+    define_plain(lambda ctx: None, service, on_failure=print)
+
+
+KILL = restate.InvocationRetryPolicy(on_max_attempts="kill")
 MISTAKES: dict[str, Callable[[], object]] = {
+    "needs a first parameter ctx": lambda: define_plain(lambda order_id: None),
+    "Put several values into a dataclass": lambda: define_plain(lambda ctx, to, text: None),
+    "cannot be a generator": lambda: define_plain(lambda ctx: (yield)),
+    "so it must be async": lambda: define_plain(lambda ctx: None, output_serde=object()),
+    "max_attempts must be a whole number": lambda: stet.Retry(max_attempts=0),
+    "initial_interval must be": lambda: untyped.Retry(max_attempts=1, initial_interval=None),
+    "max_interval must be": lambda: untyped.Retry(max_attempts=1, max_interval=5),
+    "The service Shop: retry must be": lambda: untyped.Service("Shop", retry=3),
+    "on_error must be a function": lambda: define(on_error="log"),
+    "on_failure must be a function of": lambda: define(on_failure=lambda error: None),
+    "Use the option retry instead": lambda: define(on_failure=print, invocation_retry_policy=KILL),
+    "Give singleton to the handler": lambda: define_plain(
+        lambda ctx: None, stet.Service("Shop", singleton="join"), on_failure=print
+    ),
+    "needs the name buy_on_failure": define_taken_name,
     "Shop/buy, group: $.usr is no string": lambda: define(singleton="join", group="{$.usr}"),
     '"user" is no template': lambda: define(limit=users.of("{scope}", "user")),
     "about: orders is no string": lambda: define(about=["orders"]),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import builtins
+import functools
 import json
 import time
 from collections.abc import Awaitable, Callable, Iterator
@@ -12,12 +13,13 @@ from urllib.parse import quote, urlencode
 
 from httpx2 import Response
 
-from .._client_requests import StetError, call_request, reader_of
+from .._client_requests import StetError, call_request, handler_of, reader_of, target_of
 from .._json import encode, read
 from .._limit import Limit, Unit
 from .._lists import ListPage
 from .._permits import BudgetStatus, lowest_budget
 from ._requests import TIMEOUT_SECONDS, request
+from ._waiting import await_result
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -41,9 +43,8 @@ class Call(Generic[T]):
 
     def result(self) -> T:
         """Waits for the result. Raises a `StetError` if the handler has failed."""
-        return self._read(
-            request("GET", f"{self._client.ingress}/restate/attach/{self.id}").content
-        )
+        send = functools.partial(request, "GET", f"{self._client.ingress}/restate/attach/{self.id}")
+        return self._read(await_result(send, self._client.admin, f"id:{self.id}").content)
 
     def cancel(self) -> None:
         request("PATCH", f"{self._client.admin}/invocations/{self.id}/cancel")
@@ -64,7 +65,9 @@ class Client:
         self, handler: Callable[[Any, *Input], Awaitable[T]], *input: *Input, key: str | None = None
     ) -> T:
         """Calls a handler, and returns its result. Objects and workflows need a `key`."""
-        result: T = reader_of(handler)(self._invoke("call", handler, input, key).content)
+        send, it = functools.partial(self._invoke, "call", handler, input, key), handler_of(handler)
+        words = f"service:{it.service_tag.name} handler:{it.name}"
+        result: T = reader_of(handler)(await_result(send, self.admin, words).content)
         return result
 
     def send(
@@ -72,6 +75,14 @@ class Client:
     ) -> Call[T]:
         """Starts a handler, so that the test can let time pass before it asks for the result."""
         answer = self._invoke("send", handler, input, key).json()
+        return Call(answer["invocationId"], self, reader_of(handler))
+
+    def find(
+        self, handler: Callable[..., Awaitable[T]], idempotency_key: str, *, key: str | None = None
+    ) -> Call[T]:
+        """Selects the call that the app has started with this idempotency key."""
+        target = target_of(handler, idempotency_key, key, self._tenant)
+        answer = request("POST", f"{self.ingress}/restate/lookup", target).json()
         return Call(answer["invocationId"], self, reader_of(handler))
 
     def budget(self, limit: Limit[Unit], unit: Unit | Literal["calls"]) -> BudgetStatus | None:

@@ -1,0 +1,203 @@
+"""What surrounds a handler's function: its thread, the bound of its retries, and `on_failure`."""
+
+import asyncio
+import base64
+import contextvars
+import functools
+import inspect
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Any
+
+import restate
+from restate import TerminalError
+from restate.serde import Serde
+
+from . import _failures
+from ._causes import with_causes
+from ._context import Context, Features, host, rounds_of
+from ._failures import FailureOptions, Failures
+from ._json import encode
+from ._rounds import terminal_cause
+from ._sdk_internals import has_result, is_mock
+
+AsyncHandler = Callable[..., Awaitable[object]]
+
+#: The private handler that runs a job's `on_failure` has the job's name with this ending.
+ON_FAILURE_SUFFIX = "_on_failure"
+_input = contextvars.ContextVar("stet input", default=b"")
+
+
+@dataclass(frozen=True)
+class Failure:
+    """The terminal error with which a call has ended, as `on_failure` gets it."""
+
+    message: str
+    code: int
+    invocation_id: str
+
+
+@dataclass(frozen=True)
+class Job:
+    """A handler with the options that it has from itself and from its service."""
+
+    service: str
+    name: str
+    is_keyed: bool
+    function: AsyncHandler
+    options: FailureOptions
+    output_serde: Serde[Any]
+    has_on_failure: bool
+
+    async def run(self, context: restate.Context, *given: object) -> object:
+        def start(extended: Context) -> Awaitable[object]:
+            return self.function(extended, *given)
+
+        if isinstance(context, Features) or is_mock(context):
+            # A handler or a test calls this one as a function, and gets its exceptions.
+            return await host(context, start)
+        failures = Failures(context, self.service, self.name, self.options)
+        before = _failures.current.set(failures)
+        try:
+            result = await host(context, start)
+            if self.options.keys() & {"retry", "on_error"}:
+                self._require_sendable(result)
+            return result
+        except Exception as error:
+            outcome = await self._fail(failures, error)
+        finally:
+            _failures.current.reset(before)
+        raise outcome
+
+    def _require_sendable(self, result: object) -> None:
+        """The SDK would fail past the options, and each retry would repeat finished work."""
+        try:
+            self.output_serde.serialize(result)
+        except Exception as error:
+            if "retry" in self.options:
+                raise TerminalError(f"The handler's result cannot be sent: {error}") from error
+            raise
+
+    async def _fail(self, failures: Failures, error: Exception) -> Exception:
+        """Reports an error that has left the handler, and returns the one for the SDK."""
+        rounds = rounds_of(failures.context)
+        if rounds is None or rounds.loop.end is not None:
+            return error
+        if (terminal := terminal_cause(error)) is not None:
+            outcome: Exception = terminal
+        elif rounds.loop.is_replaying() or _is_of_core(error):
+            # No outcome can be written now, so the call follows the retry policy of the server.
+            outcome = with_causes(error)
+        else:
+            outcome = failures.bound(error)
+        is_cancellation = rounds.cancellations > 0 and terminal and terminal.status_code == 409
+        if not is_cancellation and not await _is_reported(failures, error):
+            is_final = isinstance(outcome, TerminalError)
+            await failures.report(error, None, failures.attempt, is_final)
+        if isinstance(outcome, TerminalError) and self.has_on_failure and not rounds.cancellations:
+            self._send_failure(failures.context, outcome)
+        return error if terminal else outcome
+
+    def _send_failure(self, context: Any, error: TerminalError) -> None:
+        """`on_failure` is a call of its own, since each of its steps would replay this one."""
+        request = context.request()
+        try:
+            given = {"input": _input.get().decode()}
+        except UnicodeDecodeError:
+            given = {"inputBase64": base64.b64encode(_input.get()).decode()}
+        failure = {"message": error.message, "code": error.status_code, "invocationId": request.id}
+        context.generic_send(
+            self.service,
+            self.name + ON_FAILURE_SUFFIX,
+            encode({**given, "failure": failure}),
+            key=context.key() if self.is_keyed else None,
+            scope=request.scope or None,
+        )
+
+
+def _is_of_core(error: Exception) -> bool:
+    """The SDK's core raises this when it has failed the attempt, as for a journal mismatch."""
+    return type(error).__name__ == "VMException"
+
+
+async def _is_reported(failures: Failures, error: Exception) -> bool:
+    if not isinstance(error, TerminalError):
+        return False
+    ends = await asyncio.gather(*filter(has_result, failures.runs), return_exceptions=True)
+    return any(error is each for each in (*failures.reported, *ends))
+
+
+class KeptInput(Serde[Any]):
+    """Keeps the bytes of a job's input for `on_failure`, since the job may change its value."""
+
+    def __init__(self, serde: Serde[Any]) -> None:
+        self._serde = serde
+
+    def serialize(self, obj: Any) -> bytes:
+        return self._serde.serialize(obj)
+
+    def deserialize(self, buf: bytes) -> Any:
+        _input.set(bytes(buf))
+        return self._serde.deserialize(buf)
+
+
+def failure_handler(function: Any, read: Callable[[bytes], object], owner: str) -> AsyncHandler:
+    """Returns the handler that takes what `Job` sends, and calls the option `on_failure`."""
+    try:
+        inspect.signature(function).bind("context", "input", "failure")
+    except TypeError:
+        problem = "on_failure must be a function of a context, the input and the failure"
+        raise TypeError(f"{owner}: {problem}") from None
+
+    async def handler(context: Context, sent: Any) -> None:
+        data = sent["input"].encode() if "input" in sent else base64.b64decode(sent["inputBase64"])
+        it = sent["failure"]
+        given = read(data), Failure(it["message"], it["code"], it["invocationId"])
+
+        def plain() -> None:
+            # The result is not recorded, so it may be a row of an ORM.
+            result = function(_PlainContext(context), *given)
+            if inspect.iscoroutine(result):
+                result.close()
+                raise TypeError("on_failure has returned a coroutine. Define it with async def")
+
+        if inspect.iscoroutinefunction(function):
+            await function(context, *given)
+        else:
+            await context.step("on_failure", plain)
+
+    return handler
+
+
+def as_one_step(function: Callable[..., object], name: str, owner: str) -> AsyncHandler:
+    """Makes a handler of a plain function. No replay runs that again once it has returned."""
+    if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+        raise TypeError(f"{owner} cannot be a generator")
+    first = next(iter(inspect.signature(function, eval_str=True).parameters.values()), None)
+    # A task of another queue has its input in this place, and would get the context instead.
+    if first is None or not (
+        first.name.lstrip("_") in ("", "ctx", "context")
+        or restate.Context in getattr(first.annotation, "__mro__", ())
+    ):
+        raise TypeError(f"{owner} needs a first parameter ctx: stet.Context, before its input")
+
+    @functools.wraps(function)
+    async def handler(context: Context, *given: object) -> object:
+        return await context.step(name, function, _PlainContext(context), *given)
+
+    return handler
+
+
+class _PlainContext:
+    """Refuses what a plain function could not await, and what would thus silently do nothing."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def __getattr__(self, name: str) -> object:
+        if name in ("request", "key", "tenant"):
+            return getattr(self._context, name)
+        raise AttributeError(
+            f"A handler with a plain def is one step, and has no context.{name}. "
+            "Define it with async def, and move its blocking code into context.step"
+        )

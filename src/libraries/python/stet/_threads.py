@@ -1,0 +1,96 @@
+"""Calls a user's function: an async one on the event loop, and a plain one in a thread."""
+
+import asyncio
+import contextvars
+import functools
+import inspect
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
+from typing import Any
+
+from . import _orm
+from ._running_steps import beat_while_queued
+
+Manager = AbstractContextManager[object] | AbstractAsyncContextManager[object]
+
+#: FastAPI gives its sync routes as many.
+THREADS = 40
+#: The steps that wait for a thread send about this many heartbeats a second, all together.
+_BEATS_PER_SECOND = 25
+_BEAT_SECONDS_MIN = 2.5
+
+
+class Pool:
+    """The threads of an app's steps. Long steps would fill the loop's own, which resolves names."""
+
+    def __init__(self, size: int) -> None:
+        self._executor = ThreadPoolExecutor(size, "stet step")
+        self._count = 0
+
+    async def run(self, work: Callable[[], object]) -> object:
+        """A step that waits for a thread sends heartbeats, so that Stet does not time it out."""
+        submitted = self._executor.submit(work)
+        result = asyncio.wrap_future(submitted)
+        self._count += 1
+        try:
+            while True:
+                seconds = max(_BEAT_SECONDS_MIN, self._count / _BEATS_PER_SECOND)
+                await asyncio.wait([result], timeout=seconds)
+                if submitted.running() or submitted.done():
+                    return await result
+                beat_while_queued()
+        finally:
+            self._count -= 1
+            result.cancel()
+
+
+#: Without one, as under the SDK's own `restate.app`, functions run in the loop's threads.
+pool = contextvars.ContextVar[Pool | None]("stet threads", default=None)
+
+
+async def call_function(
+    function: Callable[[], Any], around: Callable[[], Manager] = nullcontext
+) -> object:
+    """Runs a function inside a context manager, which is in the same thread unless it is async."""
+    if inspect.iscoroutinefunction(function):
+        return await _on_loop(function, around())
+    manager = around()
+    if isinstance(manager, AbstractContextManager):
+        result = await _in_thread(function, manager)
+    else:
+        result = await _on_loop(lambda: _in_thread(function, nullcontext()), manager)
+    # A lambda may return a coroutine, whose work is still to come.
+    return await _on_loop(lambda: result, around()) if inspect.isawaitable(result) else result
+
+
+async def _on_loop(function: Callable[[], Awaitable[object]], manager: Manager) -> object:
+    result = None
+    with _orm.async_queries():
+        if isinstance(manager, AbstractAsyncContextManager):
+            async with manager:
+                result = await function()
+        else:
+            with manager:
+                result = await function()
+    return result
+
+
+async def _in_thread(
+    function: Callable[[], object], manager: AbstractContextManager[object]
+) -> Any:
+    def work() -> object:
+        result = None
+        try:
+            with manager:
+                result = function()
+        except StopIteration as error:
+            # A future refuses this exception, and would never complete.
+            raise RuntimeError("The function has raised StopIteration") from error
+        finally:
+            _orm.close_connections()
+        return result
+
+    if (threads := pool.get()) is None:
+        return await asyncio.to_thread(work)
+    return await threads.run(functools.partial(contextvars.copy_context().run, work))
