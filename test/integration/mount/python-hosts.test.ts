@@ -90,7 +90,7 @@ async function sendBacklog(name: Name): Promise<{ invocationId: string }[]> {
 }
 
 beforeAll(async () => {
-  node = await NodeProcess.start({ settings: { STET_INGRESS__DIAL_IN_SECRET: SECRET } });
+  node = await NodeProcess.start({ settings: { INGRESS__DIAL_IN_SECRET: SECRET } });
   postgres = await Postgres.start();
   symlinkSync(STET, join(node.folder, "stet"));
   await Promise.all(WAYS.map(deploy));

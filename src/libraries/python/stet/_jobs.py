@@ -81,11 +81,11 @@ class Job:
     async def _fail(self, failures: Failures, error: Exception) -> Exception:
         """Reports an error that has left the handler, and returns the one for the SDK."""
         rounds = rounds_of(failures.context)
-        if rounds is None or rounds.loop.end is not None:
+        if rounds is None or rounds.loop.end is not None or _is_of_core(error):
             return error
         if (terminal := terminal_cause(error)) is not None:
             outcome: Exception = terminal
-        elif rounds.loop.is_replaying() or _is_of_core(error):
+        elif rounds.loop.is_replaying():
             # No outcome can be written now, so the call follows the retry policy of the server.
             outcome = with_causes(error)
         else:

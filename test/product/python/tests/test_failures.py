@@ -12,6 +12,7 @@ from collections.abc import Callable
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import restate
@@ -134,18 +135,20 @@ def test_each_run_has_its_own_attempts(stet_server: Server) -> None:
 
 
 @pytest.mark.parametrize(
-    "change", [fail, lambda ctx: ctx.run_typed("other", int)], ids=["error", "mismatch"]
+    ("change", "finals"), [(fail, {False}), (lambda ctx: ctx.run_typed("other", int), set())]
 )
-def test_code_that_breaks_a_replay_does_not_end_the_job(stet_server: Server, change: Any) -> None:
+def test_code_that_breaks_a_replay_does_not_end_the_job(
+    stet_server: Server, change: Any, finals: set[bool]
+) -> None:
     scene.script = lambda ctx: ctx.sleep(HOUR)
     stet_server.send(job, [])
     stet_server.advance(HOUR / 2)
-    scene.script = change
+    changed = scene.script = Mock(side_effect=change)
 
     stet_server.advance(HOUR / 2)
 
-    until(lambda: scene.errors[3:])
-    assert ({it.is_final for _, it in scene.errors}, scene.failures) == ({False}, [])
+    until(lambda: changed.call_count > 3)
+    assert ({it.is_final for _, it in scene.errors}, scene.failures) == (finals, [])
 
 
 def test_a_result_that_cannot_be_sent_repeats_no_work(stet_server: Server) -> None:
