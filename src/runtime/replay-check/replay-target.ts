@@ -1,4 +1,5 @@
 import { urlPath } from "#base/url-path";
+import { describeRedirect } from "#core/errors/app-refusals";
 import type { Manifest, ServiceType, Uint64Halves } from "#core/model/index";
 import {
   CONTROL_TYPES,
@@ -19,7 +20,12 @@ import {
   encodeReplay,
   fetchWholeResponse,
 } from "#runtime/invoker/index";
-import { journalWithGuardStep, type RecordedCall, rebuildInitialState } from "./recorded-call.ts";
+import {
+  hasRecordedStep,
+  journalWithGuardStep,
+  type RecordedCall,
+  rebuildInitialState,
+} from "./recorded-call.ts";
 import { type HandlerStopMessage, judgeReplay, type ReplayVerdict } from "./verdict.ts";
 
 /** Sends a POST request to a deployment, and resolves with the response whatever its status. */
@@ -51,8 +57,8 @@ const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 export class DeploymentStatusError extends Error {
   readonly status: number;
 
-  constructor(status: number) {
-    super(`It answers with status ${status}`);
+  constructor(status: number, location?: string) {
+    super(`It answers with status ${status}${describeRedirect(status, location)}`);
     this.status = status;
   }
 }
@@ -97,7 +103,7 @@ export class ReplayTarget {
         timeoutMs: DISCOVERY_MS_MAX,
         bodyBytesMax: ANSWER_BYTES_MAX,
       });
-      if (status !== 200) throw new DeploymentStatusError(status);
+      if (status !== 200) throw new DeploymentStatusError(status, headers.get("location"));
       const parsed = parseManifest(headers.get("content-type"), body);
       if (!parsed.ok) throw new Error(parsed.message);
       const exchange = exchangeOver(transport, uri, extra);
@@ -119,7 +125,10 @@ export class ReplayTarget {
     return `${service} was a ${before}, and is a ${now} now`;
   }
 
-  /** Replays a call to the end of its journal, without running any function in `ctx.run`. */
+  /**
+   * Replays a call to the end of its journal, without running any function in `ctx.run`. A call
+   * without a step needs only its handler, and the deployment gets no request for it.
+   */
   async replay(call: RecordedCall): Promise<ReplayVerdict> {
     const refuse = (message: string): ReplayVerdict => ({ kind: "differs", step: 0, message });
     const missing = this.findMissing(call.target);
@@ -129,6 +138,7 @@ export class ReplayTarget {
     if (pinned !== undefined && call.hasEnded !== true && (pinned < min || pinned > max)) {
       return refuse(`The call uses protocol version ${pinned}; the new SDK has ${min} to ${max}`);
     }
+    if (!hasRecordedStep(call)) return { kind: "same" };
     const version =
       chooseProtocolVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
       chooseProtocolVersion({ min, max }, max);
