@@ -180,6 +180,8 @@ test("with Gunicorn's defaults a page waits for at most two of 120 jobs", async 
   const [response] = await once(page, "response");
   expect(await text(response)).toMatch(/^[0-2]$/);
   await child.whenSaid("Start Gunicorn with --threads");
+  processes.delete(child);
+  await child.end("SIGKILL");
 });
 
 test("Gunicorn with gevent tells the registration the remedy, and serves pages", async () => {

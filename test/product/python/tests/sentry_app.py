@@ -1,15 +1,12 @@
 """Runs two failing jobs with the manual's recipe for Sentry, and prints the ids of their calls."""
 
-import json
 import sys
 from datetime import timedelta
 
 import sentry_sdk
 import stet
 from stet._app import create_app
-from stet.testing import Server
-from stet.testing._processes import serving
-from stet.testing._requests import request
+from stet.testing._processes import running_server, serving
 
 
 def report(error: Exception, info: stet.ErrorInfo) -> None:
@@ -33,10 +30,8 @@ async def digest(ctx: stet.Context) -> None:
 if __name__ == "__main__":
     # The integrations for all installed packages would take seconds to load.
     sentry_sdk.init(sys.argv[1], auto_enabling_integrations=False, http_proxy="", https_proxy="")
-    server = Server(*sys.argv[2:])
-    with serving(create_app([mail])) as url:
-        request("POST", f"{server.admin}/deployments", json.dumps({"uri": url}).encode())
+    with serving(create_app([mail])) as url, running_server([f"--deployment={url}"]) as server:
         for job in (receipt, digest):
-            sys.stdout.write(f"{server.send(job).id}\n")
+            sys.stdout.write(f"call {server.send(job).id}\n")
             server.advance(timedelta(hours=1))
     sentry_sdk.flush(50)

@@ -5,10 +5,11 @@ import gzip
 import http.server
 import itertools
 import json
+import re
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import timedelta
 from pathlib import Path
 from typing import Any
@@ -28,8 +29,11 @@ MESSAGE = "RuntimeError('no mail')\nCaused by: ConnectionError('refused')"
 
 
 @pytest.fixture(autouse=True)
-def _empty_scene() -> None:
+def _empty_scene(stet_server: Server) -> Iterator[None]:
+    """Each test mends its jobs, since a late attempt would write into the next test's scene."""
     vars(scene).update(vars(Scene()))
+    yield
+    stet_server.advance(HOUR)
 
 
 def fail(*_: object) -> None:
@@ -91,9 +95,8 @@ def test_without_retry_a_job_goes_on_and_its_failure_has_the_causes(
 
     assert MESSAGE in last_failure(stet_server, call.id, "no mail")
     assert until(lambda: scene.reports[3:4]) == [(place, 4, False)]
-    call.kill()
-    stet_server.advance(HOUR)
-    assert scene.failures == []
+    scene.script = lambda ctx: PLACES[place](ctx, refuse)
+    assert failure_of(stet_server, call) == (404, "no such order")
 
 
 @pytest.mark.parametrize("place", [None, "step"])
@@ -135,7 +138,7 @@ def test_each_run_has_its_own_attempts(stet_server: Server) -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "finals"), [(fail, {False}), (lambda ctx: ctx.run_typed("other", int), set())]
+    ("change", "finals"), [(fail, {False}), (lambda ctx: ctx.run_typed("other", refuse), set())]
 )
 def test_code_that_breaks_a_replay_does_not_end_the_job(
     stet_server: Server, change: Any, finals: set[bool]
@@ -148,7 +151,10 @@ def test_code_that_breaks_a_replay_does_not_end_the_job(
     stet_server.advance(HOUR / 2)
 
     until(lambda: changed.call_count > 3)
-    assert ({it.is_final for _, it in scene.errors}, scene.failures) == (finals, [])
+    assert ({it.is_final for _, it in scene.errors}, scene.failures) == (finals, []), scene.errors[
+        :1
+    ]
+    scene.script = lambda ctx: ctx.sleep(HOUR)
 
 
 def test_a_result_that_cannot_be_sent_repeats_no_work(stet_server: Server) -> None:
@@ -158,15 +164,16 @@ def test_a_result_that_cannot_be_sent_repeats_no_work(stet_server: Server) -> No
     assert scene.reports == [(None, 1, True)]
 
 
-def test_a_cancellation_and_a_wrong_input_reach_no_hook(stet_server: Server) -> None:
+def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(stet_server: Server) -> None:
     scene.script = lambda ctx: ctx.sleep(9 * HOUR)
     wrong: Any = "no list"
-    calls = [stet_server.send(job, []), stet_server.send(job, wrong)]
+    calls = [stet_server.send(job, given) for given in ([], [], wrong)]
     stet_server.advance(HOUR)
 
     calls[0].cancel()
+    calls[1].kill()
 
-    assert [failure_of(stet_server, call)[0] for call in calls] == [409, 400]
+    assert [failure_of(stet_server, call)[0] for call in calls] == [409, 409, 400]
     assert (scene.errors, scene.failures) == ([], [])
 
 
@@ -244,11 +251,10 @@ def test_a_test_gets_the_error_of_a_job_that_keeps_failing(
     monkeypatch.setattr("stet.testing._waiting._PATIENCE_SECONDS", 0.1)
     scene.script = fail
 
-    with pytest.raises(
-        TimeoutError, match=r"(?s)FailingAccount/unbounded keeps failing.*in fail"
-    ) as raised:
+    with pytest.raises(TimeoutError, match=r"(?s)/unbounded keeps failing.*in fail") as raised:
         stet_server.tenant("acme").call(unbounded, b"a", key="a")
 
+    scene.script = refuse
     assert MESSAGE in str(raised.value)
 
 
@@ -277,7 +283,7 @@ def test_a_message_has_at_most_five_short_causes_and_no_suppressed_one() -> None
     assert describe(errors[0]) == "OSError(0)\nCaused by: OSError('" + "x" * 491
 
 
-def test_sentry_gets_each_failed_attempt_once(stet_server: Server) -> None:
+def test_sentry_gets_each_failed_attempt_once() -> None:
     events: list[Any] = []
 
     class Sentry(http.server.BaseHTTPRequestHandler):
@@ -291,18 +297,17 @@ def test_sentry_gets_each_failed_attempt_once(stet_server: Server) -> None:
         threading.Thread(target=mock.serve_forever, args=(0.01,)).start()
         # Sentry patches its whole process, so the app has one of its own.
         program = [sys.executable, str(Path(__file__).with_name("sentry_app.py"))]
-        addresses = [stet_server.ingress, stet_server.admin, stet_server.control]
         dsn = f"http://key@127.0.0.1:{mock.server_port}/1"
         try:
-            calls = subprocess.check_output(
-                [*program, dsn, *addresses], text=True, timeout=2 * WAIT
-            )
+            calls = subprocess.check_output([*program, dsn], text=True, timeout=2 * WAIT)
         finally:
             mock.shutdown()
 
     assert [(it["tags"], it["level"]) for it in events] == [
         ({"job": f"Mail/{name}", "invocation": call}, level)
-        for name, call in zip(("receipt", "digest"), calls.split(), strict=True)
+        for name, call in zip(
+            ("receipt", "digest"), re.findall(r"(?m)^call (.*)", calls), strict=True
+        )
         for level in ("warning", "warning", "error")
     ]
     last = [it["exception"]["values"][-1] for it in events]

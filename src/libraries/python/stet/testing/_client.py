@@ -44,7 +44,7 @@ class Call(Generic[T]):
     def result(self) -> T:
         """Waits for the result. Raises a `StetError` if the handler has failed."""
         send = functools.partial(request, "GET", f"{self._client.ingress}/restate/attach/{self.id}")
-        return self._read(await_result(send, self._client.admin, f"id:{self.id}").content)
+        return self._read(await_result(send, self._client.admin, f"id = '{self.id}'").content)
 
     def cancel(self) -> None:
         request("PATCH", f"{self._client.admin}/invocations/{self.id}/cancel")
@@ -66,8 +66,10 @@ class Client:
     ) -> T:
         """Calls a handler, and returns its result. Objects and workflows need a `key`."""
         send, it = functools.partial(self._invoke, "call", handler, input, key), handler_of(handler)
-        words = f"service:{it.service_tag.name} handler:{it.name}"
-        result: T = reader_of(handler)(await_result(send, self.admin, words).content)
+        call = (
+            f"target_service_name = '{it.service_tag.name}' AND target_handler_name = '{it.name}'"
+        )
+        result: T = reader_of(handler)(await_result(send, self.admin, call).content)
         return result
 
     def send(
