@@ -8,7 +8,7 @@ from typing import Any
 import restate
 from restate.extensions import current_context
 
-_REPLAY_FILTER = restate.RestateLoggingFilter()
+_REPLAY_FILTER: logging.Filter = restate.RestateLoggingFilter()
 _ANY_RECORD = logging.makeLogRecord({})
 
 

@@ -69,6 +69,11 @@ def plain_job(ctx: stet.Context) -> Any:
     return scene.script(ctx)
 
 
+@bounded.handler(on_failure=mark, retry=stet.Retry(max_attempts=1))
+async def once(ctx: stet.Context) -> Any:
+    return await scene.script(ctx)
+
+
 @account.handler(on_failure=mark_key, input_serde=BytesSerde(), accept="application/octet-stream")
 async def unbounded(ctx: stet.ObjectContext, data: bytes) -> Any:
     return await scene.script(ctx)

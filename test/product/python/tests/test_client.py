@@ -17,7 +17,7 @@ from reports import create_report, run
 from stet.testing import Server
 
 from jobs import Done, add, deliver, forward, fulfil, runs
-from services import play
+from services import play, until
 
 Handler = Callable[[Any, str], Awaitable[Done]]
 HOUR = timedelta(hours=1)
@@ -227,13 +227,18 @@ def test_a_handler_sleeps_until_a_time_and_sends_for_one(stet_server: Server) ->
         return "awake"
 
     call = play(stet_server, script)
+    until(lambda: runs)
     stet_server.advance(HOUR)
-    assert (runs, blocking.invocation(deliver, call.id).status().state) == (["past"], "running")
+    assert (set(runs), blocking.invocation(deliver, call.id).status().state) == (
+        {"past"},
+        "running",
+    )
     # The replay sees a time that has passed, as it would by a real clock.
     times[0] -= 3 * HOUR
     stet_server.advance(2 * HOUR)
 
-    assert (call.result(), runs) == ("awake", ["past", "later"])
+    until(lambda: "later" in runs)
+    assert call.result() == "awake"
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,7 @@ from stet._causes import describe
 from stet.testing import Call, Server, StetError
 from stet.testing._requests import request
 
-from failing import Scene, job, plain_job, scene, unbounded, welcome
+from failing import Scene, job, once, plain_job, scene, unbounded, welcome
 from services import HOUR, WAIT, journal_of, last_failure, until
 
 MESSAGE = "RuntimeError('no mail')\nCaused by: ConnectionError('refused')"
@@ -57,7 +57,6 @@ PLACES: dict[str | None, Callable[[stet.Context, Any], Any]] = {
     "step": lambda ctx, action: ctx.step("step", action),
     "typed": lambda ctx, action: ctx.run_typed("typed", action),
     "run": lambda ctx, action: ctx.run("run", action),
-    "send the callback's URL": lambda ctx, action: ctx.callback(str, timeout=HOUR, send=action),
 }
 
 
@@ -124,6 +123,15 @@ def test_own_options_of_steps_win_and_a_caught_failure_is_none(stet_server: Serv
     assert (len(scene.errors), scene.failures) == (2, [])
 
 
+def test_the_delivery_of_a_link_is_bounded_too(stet_server: Server) -> None:
+    scene.script = lambda ctx: ctx.callback(str, timeout=HOUR, send=fail)
+
+    with pytest.raises(StetError, match="no mail"):
+        stet_server.call(once)
+
+    assert scene.reports == [("send the callback's URL", 1, True)]
+
+
 def test_each_run_has_its_own_attempts(stet_server: Server) -> None:
     actions: list[Callable[[], object]] = [fail, fail, int] * 2
 
@@ -167,7 +175,7 @@ def test_a_result_that_cannot_be_sent_repeats_no_work(stet_server: Server) -> No
 def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(stet_server: Server) -> None:
     scene.script = lambda ctx: ctx.sleep(9 * HOUR)
     wrong: Any = "no list"
-    calls = [stet_server.send(job, given) for given in ([], [], wrong)]
+    calls = [stet_server.send(job, given) for given in ([1], [2], wrong)]
     stet_server.advance(HOUR)
 
     calls[0].cancel()
@@ -201,15 +209,36 @@ def test_on_failure_outlasts_the_bound_of_its_job(stet_server: Server) -> None:
     assert scene.reports[1:] == [("on_failure", number, False) for number in (1, 2, 3, 4)]
 
 
-def test_on_failure_runs_once_wherever_an_attempt_is_interrupted(stet_server: Server) -> None:
-    scene.script = refuse
+def lose_output(server: Server, messages_before: int) -> None:
+    """Cuts the next response between the send to `on_failure` and the job's result."""
+    request("POST", f"{server.control}/faults", json.dumps({"interrupt": messages_before}).encode())
 
-    def scenario() -> None:
-        failure_of(stet_server, call := stet_server.send(plain_job))
-        kinds = [entry.split()[0] for entry in journal_of(stet_server, call.id)]
-        assert kinds == ["Input", "Run", "plain_job_on_failure", "Output"]
 
-    stet_server.every_crash(scenario)
+def test_a_cut_after_the_send_to_on_failure_repeats_no_step(stet_server: Server) -> None:
+    action = Mock(side_effect=fail)
+    script = scene.script = Mock(side_effect=lambda ctx: ctx.step("mail", lambda: action()))
+    lose_output(stet_server, 3)
+
+    with pytest.raises(StetError, match="no mail"):
+        stet_server.call(once)
+
+    stet_server.advance(HOUR)
+    assert (script.call_count, action.call_count, len(scene.failures)) == (2, 1, 1)
+
+
+@pytest.mark.parametrize("replay", [fail, lambda: asyncio.sleep(0)], ids=["fails", "succeeds"])
+def test_after_that_cut_a_job_without_steps_can_end_only_with_the_same_failure(
+    stet_server: Server, replay: Callable[[], object]
+) -> None:
+    actions: list[Callable[[], object]] = [refuse, replay, refuse]
+    scene.script = lambda _: actions.pop(0)()
+    lose_output(stet_server, 1)
+
+    with pytest.raises(StetError, match="no such order"):
+        stet_server.call(once)
+
+    stet_server.advance(HOUR)
+    assert (actions, len(scene.failures)) == ([], 1)
 
 
 @pytest.mark.parametrize("hook", [fail, lambda *_: asyncio.sleep(3_600)], ids=["fails", "hangs"])
