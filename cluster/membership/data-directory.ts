@@ -86,7 +86,7 @@ const MARKER_NAME = ".cluster-marker";
  * - 4: concurrency rules have their own row, and invocations name the request that created them.
  * - From 5 on: see `src/core/records/formats.ts`.
  */
-export const FORMAT_VERSION = 7;
+export const FORMAT_VERSION = 8;
 /** The first storage format in which a large proposal is split into several log entries. */
 export const SPLIT_PROPOSALS_FORMAT = 3;
 /** The format that a node may write before the cluster has enabled a newer one. */

@@ -167,7 +167,8 @@ function refusedRestart(
       return refused(
         "RESTART_NOT_SUPPORTED",
         `Restarting the invocation '${invocationId}' is not supported. Restarting workflows ` +
-          "is not supported, and restarting invocations created using the old service protocol",
+          "is not supported, and restarting invocations created using the old service protocol. " +
+          'To run a failed workflow again, use "stet invocations rerun"',
       );
     case "scope-required":
       return refused(

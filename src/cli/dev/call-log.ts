@@ -114,7 +114,7 @@ export class CallLog {
     this.#options.print(`  What to do (${failureCode}): ${advice}`);
     if (failureCode !== JOURNAL_MISMATCH_CODE) return;
     this.#options.print(
-      `  stet invocations kill --yes ${id} && stet invocations restart-as-new --yes ${id}`,
+      `  stet invocations kill --yes ${id} && stet invocations rerun --yes ${id}`,
     );
   }
 }

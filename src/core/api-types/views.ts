@@ -545,6 +545,7 @@ export interface RerunBody extends Pick<CompleteStepBody, "value" | "failure"> {
   /** The content type of the new input. Defaults to the type that the handler accepts. */
   readonly content_type?: string;
   readonly deployment?: string;
+  readonly keep_key?: boolean;
   /**
    * Reruns even if the steps that are kept from the old journal used state that has changed since.
    */

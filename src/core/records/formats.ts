@@ -199,12 +199,14 @@ const FIRST_FORMATS = {
   "rewound-times": 7,
   /** Large values are compressed in log records, the store and images, and before encryption. */
   compression: 7,
+  /** A restart may have the id of the failed invocation, which it then replaces. */
+  "reruns-under-key": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;
 
 /** The format that allows every feature. */
-export const NEWEST_FORMAT = 7;
+export const NEWEST_FORMAT = 8;
 
 /** Returns whether nodes may use a feature, given the format that the cluster has agreed on. */
 export function formatAllows(format: number, feature: FormatFeature): boolean {

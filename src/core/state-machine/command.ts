@@ -243,6 +243,7 @@ export type Command =
       readonly given?: OperatorStepResult | undefined;
     })
   | (InvocationOperation<"restart-invocation"> & {
+      /** From format 8 on, this may be `invocationId`: the restart then replaces a failed call. */
       readonly newInvocationId: InvocationId;
       readonly from: number;
       readonly pinChange: PinChange;

@@ -348,6 +348,11 @@ function deleteJournal(
  * Clears the state and promises of a workflow. Callers that still wait for a promise get no result.
  */
 function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
+  clearWorkflowState(turn, id, target);
+  clearPromises(turn, id, serviceInstanceKeyOf(target));
+}
+
+export function clearWorkflowState(turn: Turn, id: InvocationId, target: InvocationTarget): void {
   const instance = serviceInstanceKeyOf(target);
   const tended = beforeStateChange(turn, target.service, instance);
   turn.state.objects.clearState(instance);
@@ -358,7 +363,6 @@ function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): 
     cause: "purge",
     invocationId: id,
   });
-  clearPromises(turn, id, instance);
 }
 
 /**

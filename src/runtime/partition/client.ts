@@ -85,6 +85,8 @@ export type PartitionRequest =
       readonly input?: Uint8Array | undefined;
       readonly inputType?: string | undefined;
       readonly checksState?: boolean | undefined;
+      /** The restart replaces a failed invocation, under its id and so under its key. */
+      readonly keepsKey?: boolean | undefined;
       readonly given?: OperatorStepResult | undefined;
       /**
        * The key patterns that the caller's token is restricted to, set by `restrictClient`. They

@@ -89,7 +89,7 @@ const restartInvocation = route({
       .describe("Last journal entry that is kept; 0 keeps the input only"),
     deployment: z.string().optional().describe("keep, latest (default), or a deployment id"),
   }),
-  replies: { 200: "A new invocation runs with the same input" },
+  replies: { 200: "A new invocation runs with the same input, and without the idempotency key" },
   errors: [400, 404, 409, 410, 422, 425, 503],
   records: ({ query }) => ({ from: query.from || undefined, deployment: query.deployment }),
 

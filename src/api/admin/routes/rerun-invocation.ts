@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
-import type { RerunReply } from "#core/api-types/views";
+import { findKeptKeyProblem } from "#core/api-types/reruns";
+import type { InvocationView, RerunReply } from "#core/api-types/views";
 import { formatAllows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -41,6 +42,10 @@ export const rerunInvocationRoute = route({
     input_base64: z.base64().optional().describe("Instead of input, for other content types"),
     content_type: z.string().max(1_000).optional().describe("Left out: what the handler takes"),
     deployment: z.string().optional().describe("keep, latest (default), or a deployment id"),
+    keep_key: z
+      .boolean()
+      .default(false)
+      .describe("Replace a failed call under its id and idempotency key; a workflow always does"),
     force: z
       .boolean()
       .default(false)
@@ -57,6 +62,7 @@ export const rerunInvocationRoute = route({
       (name) => body[name] !== undefined,
     ),
     force: body.force || undefined,
+    keep_key: body.keep_key || undefined,
   }),
 
   async handle({ params, body }, services) {
@@ -67,6 +73,8 @@ export const rerunInvocationRoute = route({
       throw invalidField("step", "name the step that gets it");
     const ended = await fetchInvocationView(id, services.inspection);
     const { step_count: count, service, handler } = ended;
+    const keepsKey = body.keep_key || ended.service_type === "workflow" || undefined;
+    if (keepsKey) requireReplaceable(ended);
     const hasInput = body.input !== undefined || body.input_base64 !== undefined;
     if (!hasInput && body.content_type !== undefined) {
       throw invalidField("content_type", "it describes a new input, so give one");
@@ -86,7 +94,7 @@ export const rerunInvocationRoute = route({
     }
     const from = isGiven ? index : Math.max(0, index - 1);
     const given = isGiven ? { index, result: parseOperatorResult(body, services) } : undefined;
-    const isChecked = from > 0 && ended.service_type === "virtual-object" && !body.force;
+    const isChecked = from > 0 && ended.service_type !== "service" && !body.force;
     const checksAtStart = isChecked && formatAllows(services.format(), "checked-reruns");
     if (isChecked) await requireSameState(services, { id, from }, checksAtStart);
     const request = {
@@ -97,6 +105,7 @@ export const rerunInvocationRoute = route({
       input,
       inputType,
       given,
+      keepsKey,
       checksState: checksAtStart ? true : undefined,
     } as const;
     const reply = await services.partitions.request(id, request);
@@ -105,6 +114,16 @@ export const rerunInvocationRoute = route({
     return { status: 200, json };
   },
 });
+
+function requireReplaceable({ id, service_type, idempotency_key, state }: InvocationView): void {
+  const problem = findKeptKeyProblem({
+    isOfWorkflow: service_type === "workflow",
+    hasIdempotencyKey: idempotency_key !== null,
+    hasSucceeded: state === "succeeded",
+  });
+  if (problem === undefined) return;
+  throw new AdminError("RESTART_NOT_SUPPORTED", `${id} cannot run again under its key. ${problem}`);
+}
 
 /**
  * A rerun keeps the first steps of a journal. This checks that the object's state still matches

@@ -4,6 +4,7 @@ import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import { findAnsweredCalls } from "#core/api-types/answered-calls";
+import { OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { InvocationView } from "#core/api-types/views";
 import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -85,6 +86,8 @@ async function change(
   if (choice.kind === "query" && new Set(chosen.map(({ scope }) => scope)).size > 1) {
     run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
   }
+  if (verb.name === "restart-as-new" && (await mayHaveIdempotencyKey(run, chosen)))
+    run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
   if (chosen.length > FEW_MAX && !given) return runBulkOperation(run, verb, choice);
   const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
   // Skip the counts by cause if --limit truncated the list, since they would include invocations
@@ -101,6 +104,18 @@ async function change(
   for (const { id, error } of failed) run.terminal.note(`${id}: ${error}`);
   if (chosen.length === limit) run.note(`These were ${limit}; there may be more: run it again`);
   return failed.length === 0 ? 0 : 1;
+}
+
+async function mayHaveIdempotencyKey(
+  { client }: CommandRun,
+  chosen: readonly SelectedInvocation[],
+): Promise<boolean> {
+  if (chosen.length > FEW_MAX) return true;
+  const ids = chosen.map(({ id }) => `'${id}'`).join(", ");
+  const rows = await client.rows(
+    `SELECT id FROM sys_invocation_status WHERE id IN (${ids}) AND idempotency_key IS NOT NULL`,
+  );
+  return rows.length > 0;
 }
 
 /**

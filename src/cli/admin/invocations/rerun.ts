@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
+import { findKeptKeyProblem, OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { RerunBody, RerunReply } from "#core/api-types/views";
 import { mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -8,6 +9,7 @@ import { parseJsonArgument, parseStepArgument } from "../calls/payloads.ts";
 import { readService } from "../registry.ts";
 import { appendScopeToName, type ScopeOptions, withScopeOptions } from "../scope-option.ts";
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
+import type { InvocationRow } from "./invocation-row.ts";
 
 interface RerunOptions {
   readonly input?: string;
@@ -18,6 +20,7 @@ interface RerunOptions {
   readonly fail?: string;
   readonly deployment?: string;
   readonly force?: true;
+  readonly keepKey?: true;
 }
 
 export function rerunCommand(): Command {
@@ -33,21 +36,27 @@ export function rerunCommand(): Command {
     .option("--result <json>", "that step does not run, but gets this result")
     .option("--fail <message>", "that step does not run, but fails")
     .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)")
+    .option("--keep-key", "replace a failed call under its idempotency key, as for any workflow")
     .option("--force", "also if the state has changed since the kept steps used it");
   return withAction<RerunOptions & ScopeOptions>(withScopeOptions(command), async (run) => {
     const { input: text, file, contentType } = run.options;
     const steps = bodyOf(run.options);
-    const { id, target, status, ...names } = await findInvocation(run, "changes");
+    const row = await findInvocation(run, "changes");
+    const { id, target, status, ...names } = row;
     if (status !== "completed") {
       const advice = 'Wait for its end, or end it with "stet invocations cancel"';
       throw new OperatorError("INVOCATION_CONFLICT", `${id} has not ended`, { advice });
     }
+    const keepsKey = run.options.keepKey === true || row.target_service_ty === "workflow";
+    if (keepsKey) requireReplaceable(row);
+    else if (row.idempotency_key !== undefined) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
     const service =
       file === undefined ? undefined : await readService(run.client, names.target_service_name);
     const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);
     const body = { ...steps, ...(await readInputArgument({ text, file }, handler, contentType)) };
     const name = appendScopeToName(target, names.scope);
-    const plan = () => `${name} runs again as a new invocation. ${describe(run.options)}`;
+    const how = keepsKey ? "under its key, and replaces the failed run" : "as a new invocation";
+    const plan = () => `${name} runs again ${how}. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
     const path = urlPath`/stet/invocations/${id}/rerun`;
     const made = await run.client.call<RerunReply>(path, { method: "POST", body });
@@ -55,7 +64,19 @@ export function rerunCommand(): Command {
   });
 }
 
-function bodyOf({ contentType, step, result, fail, deployment, force }: RerunOptions): RerunBody {
+function requireReplaceable(row: InvocationRow): void {
+  const problem = findKeptKeyProblem({
+    isOfWorkflow: row.target_service_ty === "workflow",
+    hasIdempotencyKey: row.idempotency_key !== undefined,
+    hasSucceeded: row.completion_result === "success",
+  });
+  if (problem === undefined) return;
+  const text = `${row.id} cannot run again under its key. ${problem}`;
+  throw new OperatorError("RESTART_NOT_SUPPORTED", text, { advice: "Call it with a new key" });
+}
+
+function bodyOf(options: RerunOptions): RerunBody {
+  const { contentType, step, result, fail, deployment, force, keepKey } = options;
   if (result !== undefined && fail !== undefined) throw usageError("Give --result or --fail");
   if (step === undefined && (result ?? fail) !== undefined) {
     throw usageError("Name the step that gets it, with --step");
@@ -67,6 +88,7 @@ function bodyOf({ contentType, step, result, fail, deployment, force }: RerunOpt
     ...(fail !== undefined && { failure: fail }),
     ...(deployment !== undefined && { deployment }),
     ...(force && { force }),
+    ...(keepKey && { keep_key: keepKey }),
   };
 }
 

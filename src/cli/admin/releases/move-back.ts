@@ -25,7 +25,7 @@ const OUTCOMES: Readonly<Record<MoveOutcome, string>> = {
   movable: "can move",
   moved: "moved",
   ended: "ended meanwhile",
-  incompatible: "cannot move: let them finish there, or kill them and restart them as new",
+  incompatible: "cannot move: let them finish there, or kill them and rerun them",
   "kept-paused": "paused by an operator: --resume-paused moves and resumes them",
   skipped: "skipped: repeat the command",
   "left-paused": "left paused: repeat the command with --resume-paused",

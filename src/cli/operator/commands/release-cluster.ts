@@ -25,7 +25,7 @@ backups:
 
 Snapshots of partitions are of different moments. A call that counts as delivered in one of them
 and has not arrived in another is lost: its caller would wait forever. List these callers before or
-after you resume, and cancel them; "stet invocations restart-as-new" then runs one of them again:
+after you resume, and cancel them; "stet invocations rerun" then runs one of them again:
 
   stet invocations list waits:lost
   stet invocations cancel waits:lost`;

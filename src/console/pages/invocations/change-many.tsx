@@ -16,7 +16,7 @@ const VERBS: readonly (readonly [BulkOperationVerb, string, string])[] = [
   ["pause", "Pause", "stopped until they are resumed"],
   ["cancel", "Cancel", "told to undo what they did, and to end"],
   ["kill", "Kill", "ended immediately; nothing is undone"],
-  ["restart-as-new", "Restart", "run again from their first step"],
+  ["restart-as-new", "Restart", "run again from their first step, without their idempotency keys"],
   ["purge", "Forget", "removed with their results and journals"],
 ];
 

@@ -60,7 +60,7 @@ export function CauseActions({ cause }: { readonly cause: ProblemCause }) {
       {state === "failed" && (
         <ActionButton
           name={`Restart ${all}`}
-          warning="Each starts again as a new run, and repeats all of its steps."
+          warning="Each repeats all steps as a new run. Its idempotency key keeps the old error."
           run={onAll(cause, { verb: "restart-as-new", at_most: count })}
         />
       )}

@@ -82,6 +82,7 @@ function textOf(bytes: Uint8Array): string | undefined {
 }
 
 /** Returns the CLI command that restarts an ended run, or describes an unfinished one. */
-function commandFor({ id, state }: InvocationView): string {
-  return `stet invocations ${ENDED_STATES.includes(state) ? "restart-as-new" : "describe"} ${id}`;
+function commandFor({ id, state, service_type }: InvocationView): string {
+  const again = service_type === "workflow" ? "rerun" : "restart-as-new";
+  return `stet invocations ${ENDED_STATES.includes(state) ? again : "describe"} ${id}`;
 }

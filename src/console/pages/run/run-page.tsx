@@ -233,8 +233,9 @@ function useRunKeys(run: InvocationView): void {
  * handler's last successful run.
  */
 async function compare(run: InvocationView): Promise<void> {
+  const origin = run.restarted_from === run.id ? null : run.restarted_from;
   const found =
-    run.restarted_from ?? (await findExampleInvocation(run, new AbortController().signal));
+    origin ?? (await findExampleInvocation(run, new AbortController().signal));
   const other = found === undefined || found === "later" ? NO_RUN_TO_COMPARE : found;
   updateUrlQuery({ with: other, step: undefined, flames: undefined }, false);
 }

@@ -2,6 +2,7 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { readJsonText, reformatJson } from "#base/json-text";
+import { OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { InvocationView, RerunBody } from "#core/api-types/views";
 import { completeInvocationWait, rerunInvocation } from "../../api/calls.ts";
 import { AdminApiError } from "../../api/client.ts";
@@ -32,7 +33,8 @@ interface StepActionsProps {
 
 /** Returns the reason why a run cannot be rerun, or undefined if it can. */
 export function rerunObstacleOf(run: InvocationView): string | undefined {
-  if (run.service_type === "workflow") return "A workflow runs once for each key";
+  if (run.service_type === "workflow" && run.state === "succeeded")
+    return "A workflow that has succeeded keeps its result";
   if (run.ended_at === null) return "It has not ended yet";
   return run.step_count === 0 ? "Its journal was not kept, so its input is missing" : undefined;
 }
@@ -117,6 +119,9 @@ export function RerunForm({ run, step, steps, others }: FormProps) {
         <p class="users">
           {repeated(steps, step.index)}
           {step.index > 1 && " Earlier steps keep their results, also with another input."}
+          {run.service_type === "workflow"
+            ? " The new run replaces this one."
+            : run.idempotency_key !== null && ` ${OLD_RESULT_NOTICE}.`}
           {input === null && " The input stays the same: it is too long to edit here, or no JSON."}
         </p>
         {input !== null && (
@@ -195,8 +200,12 @@ function repeated(steps: readonly Step[], from: number): string {
  */
 function useRerun({ id }: InvocationView) {
   const refused = useSignal<{ body: RerunBody; message: string } | undefined>(undefined);
-  const start = async (body: RerunBody) =>
-    navigate(linkTo(["invocations", await rerunInvocation(id, body)]));
+  const start = async (body: RerunBody) => {
+    const started = await rerunInvocation(id, body);
+    navigate(linkTo(["invocations", started]));
+    // A workflow keeps its id, and the page no longer follows a run that has ended.
+    if (started === id) location.reload();
+  };
   const rerun = async (body: RerunBody): Promise<void> => {
     refused.value = undefined;
     await start(body).catch((error: unknown) => {

@@ -18,6 +18,7 @@ import { journalPositionAfter } from "../journal-draft.ts";
 import { completionIdOf, missingCompletionIds, selectJournalPrefix } from "../journal-prefix.ts";
 import { reply } from "../messages.ts";
 import type { PartitionReply } from "../partition-reply.ts";
+import { removeForRerun } from "../replace-failed.ts";
 import { reopenWriters } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { pinAfterChange } from "./resume-invocation.ts";
@@ -25,7 +26,7 @@ import { pinAfterChange } from "./resume-invocation.ts";
 /** The first protocol version that allows a restart from a journal prefix. */
 const PREFIX_PROTOCOL_VERSION_MIN = 6;
 
-/** Starts a completed invocation again under a new id, from its input or a journal prefix. */
+/** Starts a completed invocation again, from its input or a journal prefix. */
 export function applyRestartInvocation(turn: Turn, command: CommandOf<"restart-invocation">): void {
   reply(turn, command.requestId, restart(turn, command));
 }
@@ -55,7 +56,9 @@ function restartCompleted(
 ): PartitionReply {
   const { invocationId, newInvocationId, from, pinChange, given } = command;
   const { metadata, pin } = status;
-  if (metadata.target.serviceType === "workflow") {
+  const keepsKey = newInvocationId === invocationId;
+  // A rerun under the same key replaces the result, so it must never follow a success.
+  if (keepsKey ? status.result.kind !== "failure" : metadata.target.serviceType === "workflow") {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
   }
   if (status.journalLength === 0) {
@@ -77,6 +80,7 @@ function restartCompleted(
   if ("refusal" in newPin) return newPin.refusal;
 
   const id = newInvocationId;
+  if (keepsKey) removeForRerun(turn, id, status, from);
   turn.state.journals.create(id);
   for (const [index, { type, body }] of prefix.entries()) {
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
@@ -104,10 +108,10 @@ function restartedMetadata(
   command: CommandOf<"restart-invocation">,
   old: InvocationMetadata,
 ): InvocationMetadata {
-  const { invocationId, from, flow } = command;
+  const { invocationId, newInvocationId, from, flow } = command;
   return {
     ...groupMetadataForRestart(flow === undefined ? old : { ...old, flow, seat: undefined }),
-    idempotencyKey: undefined,
+    idempotencyKey: newInvocationId === invocationId ? old.idempotencyKey : undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },
     // An event keeps the id of its first delivery, however often it is sent again.

@@ -156,6 +156,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     inputType: optional(6, string),
     checksState: optional(7, bool),
     tokenLimits: optional(8, message({ keys: repeated(1, string) })),
+    keepsKey: optional(9, bool),
   }),
   "purge-invocation": variant(10, target),
   "purge-journal": variant(11, target),

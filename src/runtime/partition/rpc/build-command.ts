@@ -182,8 +182,9 @@ function buildRestart(
       : resolvePinChange(deployment, schema, status.metadata);
   if (pinChange === undefined) return DEPLOYMENT_NOT_FOUND;
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
-  const newInvocationId = invocationIdWithUuid(invocationId, uuid);
-  const retention = restartRetention(schema, status.metadata);
+  const { keepsKey } = request;
+  const newInvocationId = keepsKey ? invocationId : invocationIdWithUuid(invocationId, uuid);
+  const retention = keepsKey ? status.metadata.retention : restartRetention(schema, status.metadata);
   // Only an invocation with `hasClaims` can hold permits. Invocations from before the storage
   // format `flow-control` never have that flag.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;

@@ -84,6 +84,7 @@ const LINKS: Need = ["streams", "Signed links can be used"];
 const CLEARED_PROMISES: Need = ["cleared-promises", "Promises without a run can be removed"];
 const BY_HAND: Need = ["given-results", "Inputs and results can be entered by hand"];
 const CHECKED_RERUN: Need = ["checked-reruns", "A rerun can check the state at its start"];
+const UNDER_KEY: Need = ["reruns-under-key", "A call can run again under its key"];
 
 type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
 
@@ -150,8 +151,10 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     "restart-invocation": {
       ...CHANGE,
       contents: encryptOperatorValues,
-      format: ({ checksState, given, input }) =>
-        checksState === true ? CHECKED_RERUN : (given ?? input) && BY_HAND,
+      format: ({ keepsKey, checksState, given, input }) => {
+        if (keepsKey === true) return UNDER_KEY;
+        return checksState === true ? CHECKED_RERUN : (given ?? input) && BY_HAND;
+      },
     },
     "peek-promise": {
       ...PLAIN_CHANGE,

@@ -9,7 +9,7 @@ import {
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
 const FIRST_FORMAT = 2;
-const NEWEST_FORMAT = 7;
+const NEWEST_FORMAT = 8;
 
 let harness: NodeHarness;
 

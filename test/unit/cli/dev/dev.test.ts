@@ -176,7 +176,7 @@ test("what to do about a failure is said once for a handler", async () => {
   expect(await readLines("RT0016", true)).toEqual([
     FAILED,
     `  What to do (RT0016): ${ATTEMPT_CODES.RT0016.advice}`,
-    "  stet invocations kill --yes inv_1 && stet invocations restart-as-new --yes inv_1",
+    "  stet invocations kill --yes inv_1 && stet invocations rerun --yes inv_1",
     FAILED,
   ]);
 });

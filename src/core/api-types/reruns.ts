@@ -1,0 +1,18 @@
+/** The rules for reruns that the server, the commands and the console share. */
+
+/** The sentence that goes with each restart under a new id. */
+export const OLD_RESULT_NOTICE =
+  "An idempotency key goes on giving the old result. For a failed call, " +
+  '"stet invocations rerun ID --keep-key" gives the key the new one instead';
+
+export interface EndedCall {
+  readonly isOfWorkflow: boolean;
+  readonly hasIdempotencyKey: boolean;
+  readonly hasSucceeded: boolean;
+}
+
+/** Returns the reason why a call cannot run again under its key, or undefined if it can. */
+export function findKeptKeyProblem(call: EndedCall): string | undefined {
+  if (!call.isOfWorkflow && !call.hasIdempotencyKey) return "It has no idempotency key to keep";
+  return call.hasSucceeded ? "It has succeeded, and its key keeps that result" : undefined;
+}
