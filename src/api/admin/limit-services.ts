@@ -18,6 +18,7 @@ import { type ClientVisibility, clientVisibilityOf } from "#security/permissions
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, AllAdminServices, QueryRunner } from "./admin-services.ts";
 import { FailureCauseTrends } from "./views/cause-trends.ts";
+import { askWithBusinessFields } from "./views/filter-by-fields.ts";
 import type { InspectorQueries } from "./views/inspectors.ts";
 import { listPermittedObjects } from "./views/object-list.ts";
 
@@ -33,17 +34,19 @@ export function restrictAdminServices(
   const view = clientVisibilityOf(identity);
   const { limits } = view;
   const client = `${identity.proof} ${identity.name}`;
+  const schema = () => {
+    const whole = services.registry.view();
+    return limits ? filterSchemaSnapshot(whole, (name) => mayAllowService(limits, name)) : whole;
+  };
+  const sources = { schema, inspection: services.inspection };
   const introspection =
-    services.introspection && limitQueries(services.introspection, client, view);
+    services.introspection && limitQueries(services.introspection, client, view, sources);
   const sendCall: AdminServices["sendCall"] = (call) => services.sendCall(call, identity);
   if (limits === undefined) return { ...services, introspection, sendCall };
-  const { registry, live, schedules, changes } = services;
+  const { live, schedules, changes } = services;
   const partitions = restrictClient(services.partitions, limits);
   const name = JSON.stringify(limits);
-  const limitedRegistry: Pick<SchemaRegistry, "view"> = {
-    view: () =>
-      filterSchemaSnapshot(registry.view(), (service) => mayAllowService(limits, service)),
-  };
+  const limitedRegistry: Pick<SchemaRegistry, "view"> = { view: schema };
   return {
     ...services,
     introspection,
@@ -72,14 +75,14 @@ export function restrictAdminServices(
   };
 }
 
-function limitQueries(runner: QueryRunner, client: string, view: ClientVisibility): QueryRunner {
+function limitQueries(runner: QueryRunner, client: string, view: ClientVisibility, sources: { readonly schema: SchemaRegistry["view"]; readonly inspection: InspectorClient }): QueryRunner {
   const { limits } = view;
   return {
     query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),
     ask: async (query, { signal } = {}) =>
-      runner.ask(view.seesPayloads ? query : withoutPayloads(query), {
-        client,
-        view,
+      askWithBusinessFields(view.seesPayloads ? query : withoutPayloads(query), {
+        ...sources,
+        ask: (plain) => runner.ask(plain, { client, view, signal }),
         signal,
       }),
     glance: async (query, timeoutMs) =>
@@ -96,7 +99,7 @@ function withoutPayloads(query: IndexQuery): IndexQuery {
   if (!("terms" in query)) return query;
   const terms = query.terms.map((term) => {
     if (term.field === "contains") return { ...term, field: "text" as const };
-    if (!isPayloadField(term.field)) return term;
+    if (!isPayloadField(term.field) && term.field !== "about") return term;
     const text = `"${term.field}:" looks at payloads, which the role of this token does not see`;
     throw new AdminError("ROLE_INSUFFICIENT", text);
   });

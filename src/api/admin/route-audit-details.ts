@@ -73,6 +73,7 @@ function printTerm(term: FilterTerm): string {
   }
   if (term.field === "state") return term.values.join();
   if (term.field === "waits") return printFilterWord(term.field, term.values);
+  if (term.field === "about") return printFilterWord(term.field, [`${term.name}=?`]);
   if (!NAMING.has(term.field)) return `${term.field}:?`;
   return `${term.field}:${term.values.map(({ parts }) => parts.join("*")).join()}`;
 }

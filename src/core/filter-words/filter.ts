@@ -63,6 +63,8 @@ export type FilterCondition =
   | { readonly field: "state"; readonly values: readonly InvocationDisplayState[] }
   | { readonly field: "waits"; readonly values: readonly FilterWaitKind[] }
   | { readonly field: TextField; readonly values: readonly TextPattern[] }
+  /** Compares the whole value of a business field, which `stet.about` declares. */
+  | { readonly field: "about"; readonly name: string; readonly values: readonly string[] }
   /**
    * Filters by time: the time at which the invocation was accepted or, if `isOfEnd` is set, the
    * time at which it ended.

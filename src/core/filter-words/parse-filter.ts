@@ -89,10 +89,21 @@ function conditionOf(word: FilterWord): FilterCondition {
     return { field, moment: momentOf(word), isOfEnd: true };
   }
   if (name === "took" || name === "tries") return { field: name, ...comparisonOf(name, word) };
+  if (name === "about") return businessFieldOf(word);
   if (isTextField(name)) return { field: name, values };
   const times = ["since", "until", "ended-since", "ended-until"];
-  const known = ["state", ...TEXT_FIELDS, "waits", ...times, "took", "tries"].join(", ");
+  const known = ["state", ...TEXT_FIELDS, "about", "waits", ...times, "took", "tries"].join(", ");
   throw new WordError(`No word begins with "${written}:"; there are ${known}`);
+}
+
+function businessFieldOf(word: FilterWord): FilterCondition {
+  if (word.values.some(({ parts }) => parts.length > 1))
+    throw new WordError('"about:" compares whole values. Quote a *, or search with "input:"');
+  const [first = "", ...others] = word.values.map(textOf);
+  const [, name, value] = /^([^=]+)=(.+)$/s.exec(first) ?? [];
+  if (name === undefined || value === undefined)
+    throw new WordError('"about:" needs a field and its value, as in about:order=4711');
+  return { field: "about", name, values: [value, ...others] };
 }
 
 const STATES = [...STATE_WORDS.keys()];

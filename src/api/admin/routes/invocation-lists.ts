@@ -129,7 +129,8 @@ const listInvocations = route({
         "Words that must all match: failing service:Payments,Orders -handler:refund key:ada* " +
           'error:refused step:"call bank" since:1h took:>5s tries:>3. A comma is or, a minus is ' +
           "not; other text is looked for in id, key and error. contains:4711 looks in input and " +
-          "result as well, input: and result: in one of them",
+          "result as well, input: and result: in one of them. about:order=4711 compares a " +
+"business field exactly",
       ),
     about: z
       .enum(["true", "false"])

@@ -12,6 +12,7 @@ import type { InspectedPartition, Inspector, InspectorClient } from "#runtime/pa
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { countSleepsByEndMinute, type SleepCountsQuery } from "./coming-timers.ts";
 import { describeListRows } from "./describe-list-rows.ts";
+import { type FieldMatchQuery, findFieldMatches } from "./field-matches.ts";
 import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
 import {
   findSteps,
@@ -53,6 +54,7 @@ export interface InspectorQueries {
   readonly "console.expiry": ObjectExpiryQuery;
   readonly "console.timers": SleepCountsQuery;
   readonly "console.about": PayloadSummaryQuery;
+  readonly "console.field-matches": FieldMatchQuery;
   readonly "console.journal": JournalQuery;
   readonly "console.payload": StepPayloadQuery;
   readonly "console.payloads": PayloadsQuery;
@@ -83,6 +85,7 @@ const ANSWERS: Answers = {
   "console.expiry": countExpiringObjects,
   "console.timers": countSleepsByEndMinute,
   "console.about": readPayloadSummaries,
+  "console.field-matches": findFieldMatches,
   "console.journal": viewJournal,
   "console.payload": readStepPayload,
   "console.payloads": readWholePayloads,

@@ -48,7 +48,7 @@ const PARSED_BYTES_MAX = 256 * 1024;
  * After parsing an input larger than this, which takes milliseconds, the reader yields to the event
  * loop.
  */
-const QUICK_BYTES_MAX = 16 * 1024;
+export const QUICK_BYTES_MAX = 16 * 1024;
 /**
  * A search for an excerpt covers this many bytes at the start of each payload, slightly more than
  * the SQL index covers.
@@ -135,12 +135,22 @@ export function summarisePayloads(
   };
 }
 
+function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly BusinessField[] {
+  if (input.length > PARSED_BYTES_MAX) return [];
+  return readBusinessFields(input, paths).map(({ name, value }) => {
+    return { name, value: cut(value, VALUE_CHARACTERS) };
+  });
+}
+
 /**
  * Extracts the business fields from a JSON input. Numbers keep their exact text, and missing fields
  * are left out.
  */
-function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly BusinessField[] {
-  if (paths.length === 0 || input.length > PARSED_BYTES_MAX) return [];
+export function readBusinessFields(
+  input: Uint8Array,
+  paths: readonly AboutSource[],
+): readonly BusinessField[] {
+  if (paths.length === 0) return [];
   const json = Buffer.from(input.buffer, input.byteOffset, input.length).toString();
   if (!isJson(json)) return [];
   const fields = new Map<string, string>();
@@ -157,7 +167,7 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly Bu
     const text: string = value.startsWith('"') ? JSON.parse(value) : value;
     const shown = contract?.field ? canonicalProtoJsonValue(contract.field, text) : text;
     if (contract?.field && isImplicitDefault(contract.field, shown)) continue;
-    fields.set(name, cut(shown, VALUE_CHARACTERS));
+    fields.set(name, shown);
   }
   return [...fields].map(([name, value]) => ({ name, value }));
 }

@@ -111,10 +111,19 @@ function conditionOf(term: FilterTerm, found: string | undefined): string {
       const value = term.field === "took" ? DURATION_MS_SQL : "retry_count";
       return `${value} ${term.comparison === "below" ? "<" : ">="} ${term.limit}`;
     }
+    case "about":
+      throw new Error("The admin API turns business fields into ids before it queries the index");
     default:
+      if (term.field === "id" && isLongList(term.values))
+        return `id IN (${term.values.map(({ parts }) => quoteSqlString(parts.join(""))).join()})`;
       if (found !== undefined) return `payload_key IN (${found})`;
       return any(term.values.flatMap((value) => matches(term.field, value)));
   }
+}
+
+/** The engine plans thousands of alternatives far more slowly than one list. */
+function isLongList(values: readonly TextPattern[]): boolean {
+  return values.length > 500 && values.every(({ parts }) => parts.length === 1);
 }
 
 function matches(field: TextField, pattern: TextPattern): readonly string[] {

@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import type { CountSeries, InvocationList, SelectedInvocationIdPage } from "#core/api-types/lists";
 import type {
   FilterTerm,
@@ -129,7 +130,8 @@ async function countMatches(
     field === "state" ? "state" : "other",
   );
   const rows = await source.recall(
-    `count ${JSON.stringify(terms)}`,
+    // The terms may list thousands of ids, which the cache should not keep.
+    `count ${hash("sha256", JSON.stringify(terms))}`,
     `
     WITH matches AS MATERIALIZED (
       SELECT state, epoch_us(created_at) AS us FROM ${source.table}

@@ -5,6 +5,7 @@ import { STATE_WORDS, TEXT_FIELDS } from "#core/filter-words/index";
 
 const NAMES = [
   ...TEXT_FIELDS,
+  "about",
   "state",
   "status",
   "wait",

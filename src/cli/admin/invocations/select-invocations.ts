@@ -61,7 +61,18 @@ export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<Inv
   const blank = findBlankWordProblem(joinFilterWords(words));
   if (blank !== undefined) throw usageError(blank);
   await warnOfServiceNames(run, parsed.terms);
+  warnOfPartialMatches(run, parsed.terms);
   return byWords(joinFilterWords(words));
+}
+
+function warnOfPartialMatches(run: CommandRun, terms: readonly FilterTerm[]): void {
+  const fields = terms.filter(({ isNot }) => !isNot).map(({ field }) => field);
+  const loose = fields.find((field) => field === "input" || field === "contains");
+  if (loose === undefined || fields.includes("about")) return;
+  run.note(
+    `Warning: "${loose}:" also finds longer values, such as 14711 for 4711. ` +
+      "To compare a business field exactly, write about:NAME=VALUE",
+  );
 }
 
 /** Alone, `Shop` and `Shop/a` name a service. Beside other words, they are texts to search for. */
