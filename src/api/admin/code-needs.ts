@@ -11,6 +11,7 @@ import {
   type DeploymentDrainStatus,
   formatDependentCount,
 } from "#core/api-types/replay-check";
+import { CODE_SCHEDULE_SET } from "#core/api-types/schedules";
 import {
   type DeploymentId,
   type InvocationId,
@@ -19,7 +20,6 @@ import {
 } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { canaryDeploymentsOf } from "#runtime/schema/latest-services";
-import { CODE_SCHEDULE_SET } from "#runtime/schema/service-schedules";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { createRowQuery } from "./ask-rows.ts";

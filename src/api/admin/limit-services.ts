@@ -75,7 +75,12 @@ export function restrictAdminServices(
   };
 }
 
-function limitQueries(runner: QueryRunner, client: string, view: ClientVisibility, sources: { readonly schema: SchemaRegistry["view"]; readonly inspection: InspectorClient }): QueryRunner {
+function limitQueries(
+  runner: QueryRunner,
+  client: string,
+  view: ClientVisibility,
+  sources: { readonly schema: SchemaRegistry["view"]; readonly inspection: InspectorClient },
+): QueryRunner {
   const { limits } = view;
   return {
     query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),

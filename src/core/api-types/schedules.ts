@@ -52,6 +52,8 @@ export interface ScheduleReply {
     readonly scope?: string | undefined;
     readonly zone?: string | undefined;
     readonly set?: string | undefined;
+    readonly at?: readonly string[] | undefined;
+    readonly headers?: Readonly<Record<string, string>> | undefined;
   };
 }
 
@@ -106,3 +108,12 @@ export function formatChangedFields({
 export type ApplyDeclaredSetReply =
   | { readonly changes: readonly DeclaredSetChange[] }
   | { readonly error: { readonly code: string; readonly message: string } };
+
+/** Declared schedules are in this set. Each belongs to the service that it calls. */
+export const CODE_SCHEDULE_SET = "stet.code";
+
+/**
+ * `stet schedules drain` gives a declared schedule an end, and this header. The header tells the
+ * next registration that the times since then are still owed, unlike those after an operator's end.
+ */
+export const DRAINED_HEADER = "x-drained-for-deploy";

@@ -137,6 +137,8 @@ export type PartitionRequest =
        * Revision to replace. With 0 the schedule must not exist; undefined replaces any revision.
        */
       readonly expected: number | undefined;
+      /** The schedule begins with its first due time after this one. The default is now. */
+      readonly afterMs?: number | undefined;
     }
   | {
       readonly kind: "change-schedule";

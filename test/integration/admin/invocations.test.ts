@@ -141,7 +141,8 @@ describe("operations on one invocation", () => {
       { kind: "refused", reason: { kind: "unsupported-restart" } },
       422,
       `Restarting the invocation '${ID}' is not supported. Restarting workflows is not ` +
-        "supported, and restarting invocations created using the old service protocol.",
+        "supported, and restarting invocations created using the old service protocol. " +
+        'To run a failed workflow again, use "stet invocations rerun".',
     ],
     [
       "restart-as-new",

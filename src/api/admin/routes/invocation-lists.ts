@@ -130,7 +130,7 @@ const listInvocations = route({
           'error:refused step:"call bank" since:1h took:>5s tries:>3. A comma is or, a minus is ' +
           "not; other text is looked for in id, key and error. contains:4711 looks in input and " +
           "result as well, input: and result: in one of them. about:order=4711 compares a " +
-"business field exactly",
+          "business field exactly",
       ),
     about: z
       .enum(["true", "false"])

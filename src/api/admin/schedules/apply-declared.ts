@@ -6,8 +6,9 @@
  * keeps its pause and its due call. A repeated registration completes one that has failed halfway.
  */
 import type { RuleChange } from "#core/api-types/registry";
+import { CODE_SCHEDULE_SET } from "#core/api-types/schedules";
 import type { SchemaSnapshot, StoredDeployment } from "#runtime/schema/index";
-import { CODE_SCHEDULE_SET, hasDeclaredSchedules } from "#runtime/schema/service-schedules";
+import { hasDeclaredSchedules } from "#runtime/schema/service-schedules";
 import { printAuditFields } from "#security/audit/audit-fields";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import { AdminError } from "../admin-error.ts";
@@ -15,6 +16,7 @@ import type { RuleApplyServices as Services } from "../apply-rules.ts";
 import { toAdminError } from "../error-mapping.ts";
 import type { RouteRequest } from "../route.ts";
 import { PUT_SCHEDULE_SET_OPERATION } from "../routes/schedules.ts";
+import { continuationMsOf, drainedUpToMs } from "./drained.ts";
 import {
   type DeclaredPlan,
   describeUnapplied,
@@ -148,17 +150,26 @@ async function write(
     address: connection.remoteAddress,
     requestId,
   };
-  const writeOne = ({ change, declared, stored }: ScheduleStep) =>
-    declared === undefined
+  const {
+    gone = [],
+    set = [],
+    drained = [],
+  } = Object.groupBy(steps, ({ declared, stored }) => {
+    if (declared !== undefined) return "set";
+    return drainedUpToMs(stored) === undefined ? "gone" : "drained";
+  });
+  const writeOne = (step: ScheduleStep) => {
+    const { change, declared, stored } = step;
+    return declared === undefined
       ? changeSchedule(services, change.name, { kind: "delete" })
-      : putSchedule(services, declared, stored?.revision ?? 0);
+      : putSchedule(services, declared, stored?.revision ?? 0, continuationMsOf(step, drained));
+  };
   // The deployment is stored, so its schedules follow even if the client leaves.
   const options = { pause, signal: new AbortController().signal };
-  const { gone = [], set = [] } = Object.groupBy(steps, (it) => (it.declared ? "set" : "gone"));
-  // Deletions come first, so that a renamed schedule never calls under both names.
+  // Deletions come first, so that a renamed schedule never calls under both names. A drained one
+  // makes no calls, and goes last, since a repeated registration needs to know where it stopped.
   const writeAll = async (): Promise<void> => {
-    await writeSchedules(gone, writeOne, options);
-    await writeSchedules(set, writeOne, options);
+    for (const part of [gone, set, drained]) await writeSchedules(part, writeOne, options);
   };
   await audit.record(event, writeAll, (outcome) =>
     "error" in outcome ? { error: toAdminError(outcome.error)?.code ?? "INTERNAL" } : {},

@@ -1,11 +1,10 @@
 /** Compares the schedules that code declares with the stored ones. */
 import type { RuleChange } from "#core/api-types/registry";
-import { formatChangedFields } from "#core/api-types/schedules";
+import { CODE_SCHEDULE_SET, formatChangedFields } from "#core/api-types/schedules";
 import type { ScheduleDefinition, ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot, StoredDeployment } from "#runtime/schema/index";
 import { newestRevisionsOf, stableDeploymentsOf } from "#runtime/schema/latest-services";
 import type { StoredService } from "#runtime/schema/schema-document";
-import { CODE_SCHEDULE_SET } from "#runtime/schema/service-schedules";
 import type { AdminServices } from "../admin-services.ts";
 import { compareSchedule, readStoredSchedules } from "./apply-set.ts";
 import { readDeclaredSchedules } from "./read-declared.ts";

@@ -2,9 +2,10 @@
 import { z } from "zod";
 import { isJson, parseJsonKeepingText } from "#base/json-text";
 import { encodePathSegment } from "#base/url-path";
+import { CODE_SCHEDULE_SET } from "#core/api-types/schedules";
 import { DUE_PLACEHOLDER, type ScheduleDefinition } from "#core/model/index";
 import type { StoredService } from "#runtime/schema/schema-document";
-import { CODE_SCHEDULE_SET, SCHEDULE_METADATA } from "#runtime/schema/service-schedules";
+import { SCHEDULE_METADATA } from "#runtime/schema/service-schedules";
 import { AdminError } from "../admin-error.ts";
 import { describeValidationError, describeValidationIssue } from "../shape-problem.ts";
 import { parseScheduleBody, type ScheduleValidationContext } from "./read-schedule.ts";

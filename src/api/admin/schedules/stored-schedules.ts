@@ -45,14 +45,16 @@ export function scheduleContextOf(
  * Creates or replaces a schedule.
  *
  * @param expected the revision to replace: 0 if the schedule must not exist, undefined for any
+ * @param afterMs the time after which it is due, if that is not now
  */
 export async function putSchedule(
   { partitions }: Pick<ScheduleServices, "partitions">,
   definition: ScheduleDefinition,
   expected?: number,
+  afterMs?: number,
 ): Promise<void> {
   const { name } = definition;
-  const request = { kind: "put-schedule", definition, expected } as const;
+  const request = { kind: "put-schedule", definition, expected, afterMs } as const;
   const reply = await partitions.request(scheduleIdOf(name), request);
   if (reply.kind === "schedule-refused" && reply.reason === "differs" && expected === 0) {
     throw new AdminError("SCHEDULE_CONFLICT", `The schedule '${name}' exists already`);

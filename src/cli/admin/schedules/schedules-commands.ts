@@ -23,6 +23,7 @@ import {
   renderScheduleTable,
   scheduleSummaryLines,
 } from "./describe-schedule.ts";
+import { drainSchedulesCommand } from "./drain-schedules.ts";
 import { readSchedules, SCHEDULES_PATH, sendScheduleRequest } from "./read-schedules.ts";
 
 /** Maximum number of schedule names in a message. */
@@ -42,6 +43,7 @@ export function schedulesCommands(): Command {
     backfillCommand(),
     deleteCommand(),
     applySchedulesCommand(),
+    drainSchedulesCommand(),
   ]);
 }
 

@@ -234,8 +234,7 @@ function useRunKeys(run: InvocationView): void {
  */
 async function compare(run: InvocationView): Promise<void> {
   const origin = run.restarted_from === run.id ? null : run.restarted_from;
-  const found =
-    origin ?? (await findExampleInvocation(run, new AbortController().signal));
+  const found = origin ?? (await findExampleInvocation(run, new AbortController().signal));
   const other = found === undefined || found === "later" ? NO_RUN_TO_COMPARE : found;
   updateUrlQuery({ with: other, step: undefined, flames: undefined }, false);
 }

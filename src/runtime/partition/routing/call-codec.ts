@@ -173,6 +173,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "put-schedule": variant(13, {
     definition: field(1, scheduleDefinitionCodec),
     expected: optional(2, uint),
+    afterMs: optional(3, uint),
   }),
   "change-schedule": variant(14, {
     scheduleId: field(1, invocationIdCodec),

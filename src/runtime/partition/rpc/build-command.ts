@@ -184,7 +184,9 @@ function buildRestart(
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
   const { keepsKey } = request;
   const newInvocationId = keepsKey ? invocationId : invocationIdWithUuid(invocationId, uuid);
-  const retention = keepsKey ? status.metadata.retention : restartRetention(schema, status.metadata);
+  const retention = keepsKey
+    ? status.metadata.retention
+    : restartRetention(schema, status.metadata);
   // Only an invocation with `hasClaims` can hold permits. Invocations from before the storage
   // format `flow-control` never have that flag.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;

@@ -11,14 +11,14 @@ type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
 
 /** Builds the command that creates or replaces a schedule, starting with its next due time. */
 export function buildPutSchedule(
-  { definition, expected }: RequestOf<"put-schedule">,
+  { definition, expected, afterMs }: RequestOf<"put-schedule">,
   { clock, format, schema, encryption }: CommandBuildContext,
 ): BuiltCommand {
   // Refuse until the cluster upgrade is finished, since nodes of the previous version cannot read
   // this command.
   if (!formatAllows(format, "schedules")) return refuse("upgrade-unfinished");
   const scheduleId = scheduleIdOf(definition.name);
-  const next = nextDueOf(definition, clock.nowMs());
+  const next = nextDueOf(definition, afterMs ?? clock.nowMs());
   const put = { kind: "put-schedule", scheduleId, definition, next, expected } as const;
   if (!formatAllows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
   const callee = resolveScheduleCallee({ schema, encryption, format }, definition, undefined);

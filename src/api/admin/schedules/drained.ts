@@ -1,0 +1,34 @@
+/** Lets a registration continue where `stet schedules drain` has stopped a schedule. */
+import { DRAINED_HEADER } from "#core/api-types/schedules";
+import { isSameTiming, type ScheduleStatus } from "#core/model/index";
+import type { ScheduleStep } from "./plan-declared.ts";
+
+/** Returns the time up to which a drained schedule has handled its due times, if it is drained. */
+export function drainedUpToMs(stored: ScheduleStatus | undefined): number | undefined {
+  if (stored === undefined || stored.next !== undefined) return undefined;
+  const { definition, running, waiting, results } = stored;
+  const isDrained = definition.call.headers.some(([name]) => name === DRAINED_HEADER);
+  if (!isDrained || definition.endMs === undefined) return undefined;
+  // A time may have come due between the command's read and its write.
+  const handled = [...running, ...waiting, ...results]
+    .filter(({ cause }) => cause !== "trigger")
+    .map((each: { dueMs: number; untilMs?: number | undefined }) => each.untilMs ?? each.dueMs);
+  return Math.max(definition.endMs, ...handled);
+}
+
+/**
+ * Returns the time after which a declared schedule is due, or undefined for now. A new schedule
+ * counts as the new name of a drained one with the same times. If that guess is wrong, a new job
+ * also runs for a time during its own deploy.
+ */
+export function continuationMsOf(
+  { declared, stored }: ScheduleStep,
+  deleted: readonly ScheduleStep[],
+): number | undefined {
+  if (stored !== undefined || declared === undefined) return drainedUpToMs(stored);
+  const ends = deleted
+    .flatMap((step) => step.stored ?? [])
+    .filter(({ definition }) => isSameTiming(definition.timing, declared.timing))
+    .flatMap((old) => drainedUpToMs(old) ?? []);
+  return ends.length === 0 ? undefined : Math.max(...ends);
+}
