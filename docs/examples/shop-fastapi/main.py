@@ -12,11 +12,13 @@ from fastapi.templating import Jinja2Templates
 from standardwebhooks import Webhook, WebhookVerificationError
 
 import jobs
+from database import Purchase, Session, Subscriber
 
 app = FastAPI()
 app.mount("/static", StaticFiles(directory="static"))
 app.mount("/api/stet", stet.asgi(jobs.services))
 client = stet.Client()
+sync_client = stet.SyncClient()
 templates = Jinja2Templates("templates")
 webhook = Webhook(os.environ["WEBHOOK_SECRET"])
 
@@ -35,24 +37,30 @@ PRODUCTS = {
 
 
 @app.get("/")
-async def home(request: Request, subscribed: bool = False) -> Response:
-    values = {"products": PRODUCTS, "subscribed": subscribed}
+def home(request: Request, subscribed: str = "") -> Response:
+    with Session() as session:
+        values = {"products": PRODUCTS, "subscriber": session.get(Subscriber, subscribed)}
     return templates.TemplateResponse(request, "home.html", values)
 
 
 @app.post("/subscribers")
-async def subscribe(email: Annotated[str, Form()]) -> Response:
-    await client.send(jobs.welcome, email)
-    return RedirectResponse("/?subscribed=1", 303)
+def subscribe(email: Annotated[str, Form()]) -> Response:
+    signup = jobs.Signup(id=str(uuid4()), email=email)
+    with Session.begin() as session:
+        session.add(Subscriber(id=signup.id, email=email))
+    sync_client.send(jobs.welcome, signup)
+    return RedirectResponse(f"/?subscribed={signup.id}", 303)
 
 
 @app.post("/orders")
-async def buy(product: Annotated[str, Form()]) -> Response:
+def buy(product: Annotated[str, Form()]) -> Response:
     if product not in PRODUCTS:
         raise HTTPException(404, "The shop has no such product")
     key = str(uuid4())
-    purchase = jobs.Purchase(product=product, cents=PRODUCTS[product].cents)
-    await client.send(jobs.place_order, purchase, key=key)
+    item = jobs.Item(product=product, cents=PRODUCTS[product].cents)
+    with Session.begin() as session:
+        session.add(Purchase(id=key, product=product, cents=item.cents))
+    sync_client.send(jobs.place_order, item, key=key)
     return RedirectResponse(f"/orders/{key}", 303)
 
 
@@ -71,6 +79,7 @@ async def receive_payment(request: Request) -> None:
     # Stet has stored the call when `send` returns. A repeated delivery joins the first.
     delivery = request.headers["webhook-id"]
     await client.send(jobs.paid, event["payment"], key=event["order"], idempotency_key=delivery)
+    await client.send(jobs.receipt, event["order"], idempotency_key=delivery)
 
 
 @app.post("/imports")

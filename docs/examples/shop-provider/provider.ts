@@ -51,6 +51,8 @@ export function startProvider(onRequest: (request: ProviderRequest) => unknown):
     const idempotencyKey = String(request.headers["idempotency-key"]);
     const body = (await json(request)) as ProviderRequest["body"];
     await onRequest({ path, idempotencyKey, body });
+    const bounces = path === "/mails" && String(body["email"]).endsWith("@bounce.example");
+    if (bounces) return response.writeHead(502).end();
     const id = createHmac("sha256", path).update(idempotencyKey).digest("hex").slice(0, 8);
     const result = path === "/payments" ? `http://localhost:4000/pay/${body["order"]}` : id;
     return response.end(JSON.stringify(result));

@@ -173,6 +173,34 @@ export function testTokens(getShop: () => Shop): void {
     expect(overGrpc).toMatchObject({ output: { json: { stringValue: "a" } } });
   });
 
+  test("an idempotency key finds and cancels only the delayed call of its owner", async () => {
+    const other = await createCaller("of-beta", { scopes: ["beta"] });
+    const delayed = "/restate/scope/acme/send/Support/hold?delay=1d";
+    for (const token of [ada, backend])
+      await shop.post(token, delayed, undefined, { "idempotency-key": "team-7" });
+    const call = { service: "Support", handler: "hold", idempotencyKey: "team-7" };
+    const ask = async (token: string, verb: string, scope = "acme") => {
+      const body = { target: "idempotentInvocation", ...call, scope };
+      return (await shop.post(token, `/restate/${verb}`, body)).status;
+    };
+
+    const ofOthers = [
+      await ask(bob, "cancel"),
+      await ask(other, "cancel"),
+      await ask(backend, "cancel", "beta"),
+    ];
+
+    expect(ofOthers).toEqual([404, 403, 404]);
+    for (const owner of [ada, backend]) {
+      const answers = [
+        await ask(owner, "status"),
+        await ask(owner, "cancel"),
+        await ask(owner, "status"),
+      ];
+      expect(answers).toEqual([200, 202, 404]);
+    }
+  });
+
   test("a user gets and cancels their own calls, and no other, whoever knows its id", async () => {
     const [own, ofBackend] = [
       await shop.send(ada, "Support/hold"),

@@ -25,11 +25,13 @@ export class Customer {
     await page.screenshot({ path: `${this.#prefix}-${name}.png`, caret: "initial" });
   }
 
-  async subscribe(email: string): Promise<void> {
+  /** Returns the address of the page that says how the mail has fared. */
+  async subscribe(email: string): Promise<string> {
     await using page = await this.open();
     await page.getByLabel("Email").fill(email);
     await page.getByRole("button", { name: "Subscribe" }).click();
-    await shows(page, "Your coupon is on its way");
+    await shows(page, "Thank you.");
+    return page.url();
   }
 
   /** Returns the id of an order that waits for its payment. */

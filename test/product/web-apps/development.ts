@@ -13,6 +13,8 @@ import { count } from "./provider.ts";
 import type { Shop } from "./shops.ts";
 
 const IDLE_MS = 4_000;
+const NEW_DJANGO_PROJECT = `.venv/bin/python -m django startproject shop . &&
+  .venv/bin/python manage.py migrate`;
 
 export async function develop(shop: Shop, customer: Customer): Promise<void> {
   const [command = ""] = commandsOf(".", "Run it");
@@ -50,6 +52,7 @@ export async function develop(shop: Shop, customer: Customer): Promise<void> {
 /** Writes each block of the shop's section to the file that it names, and runs the commands. */
 export async function followManual(shop: Shop): Promise<void> {
   await shell("rm -rf app lib *.py .env");
+  if (shop.heading === "Django") await shell(NEW_DJANGO_PROJECT);
   const page = join(ROOT, "docs", "web-apps.md");
   const sections = readFileSync(page, "utf8").split(/^## /m);
   const section = sections.find((text) => text.startsWith(`${shop.heading}\n`)) ?? "";
@@ -70,11 +73,12 @@ export async function followManual(shop: Shop): Promise<void> {
   );
   const first = start(command);
   await prints(first, "Registered");
-  await Promise.all([prints(first, "Welcome, you@example.com"), shell(request)]);
-  await until("the job to sleep", () => hasInvocation("waiting"));
+  await shell(request);
+  await until("the delayed job", () => hasInvocation("scheduled"));
   await first.end();
   const second = start(command);
-  await prints(second, "Some tips for you@example.com");
-  doesNotMatch(second.output, /Welcome, you@/);
-  passed("the manual's first job runs as printed, and resumes after Ctrl-C");
+  await prints(second, "Welcome, you@example.com");
+  await until("the job's end", () => hasInvocation("succeeded"));
+  strictEqual(`${first.output}${second.output}`.match(/Welcome, you@/g)?.length, 1);
+  passed("the manual's first job runs as printed, once, and outlasts Ctrl-C");
 }

@@ -1,10 +1,10 @@
-/** The four features of a shop, which work alike in development and in production. */
+/** The features of a shop, which work alike in development and in production. */
 import { deepStrictEqual, match, strictEqual } from "node:assert";
 import { deliverWebhook } from "../../../docs/examples/shop-provider/provider.ts";
 import { passed } from "../agent/checks.ts";
 import { shows } from "../agent/tab.ts";
 import type { Customer } from "./customer.ts";
-import { APP, shell } from "./machine.ts";
+import { APP, shell, until } from "./machine.ts";
 import { count, hold, whenRequested } from "./provider.ts";
 import type { Shop } from "./shops.ts";
 
@@ -12,10 +12,11 @@ export const ONCE = { requests: 1, effects: 1 };
 
 export async function useFeatures(shop: Shop, customer: Customer, rows: number): Promise<void> {
   const releaseCoupon = hold("/coupons");
-  await customer.subscribe("first@example.com");
+  const welcomed = await customer.subscribe("first@example.com");
   releaseCoupon();
   await whenRequested("/mails", "first@");
   passed("a form starts a job, and does not wait for it");
+  const bounced = await customer.subscribe("nobody@bounce.example");
 
   const order = await customer.order();
   strictEqual((await deliverWebhook(order, "another secret")).status, 401);
@@ -42,9 +43,18 @@ export async function useFeatures(shop: Shop, customer: Customer, rows: number):
     `an import of ${rows} rows shows its progress, also after a reload, and names its bad row`,
   );
 
-  for (const path of ["/coupons", "/mails", "/payments", "/shipments"]) {
-    deepStrictEqual({ path, ...count(path) }, { path, ...ONCE });
-  }
+  const read = async (url: string) => (await fetch(url)).text();
+  await until("the marked row", async () => (await read(bounced)).includes("could not mail you"));
+  match(await read(welcomed), /Your coupon is on its way/);
+  deepStrictEqual(count("/mails", "bounce"), { requests: 3, effects: 1 });
+  passed("a job fails for good after three attempts, and marks its row");
+
+  await whenRequested("/mails", order);
+  deepStrictEqual(count("/coupons"), { requests: 2, effects: 2 });
+  deepStrictEqual(
+    [count("/mails", "first@"), count("/mails", order), count("/payments"), count("/shipments")],
+    [ONCE, ONCE, ONCE, ONCE],
+  );
   deepStrictEqual(count("/products"), { requests: rows - 1, effects: rows - 1 });
   passed("the provider got each request once, though it delivered its webhook twice");
 }

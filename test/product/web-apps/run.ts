@@ -19,11 +19,11 @@ const HELP = `Usage: node test/product/web-apps/run.ts [options]
 Installs the shops of docs/examples outside the checkout, from the built packages, and uses them in
 Chromium. In development, they run under "stet dev" through a hot reload, and so does the first job
 of docs/web-apps.md. In production, they run against a protected node that signs, through a killed
-app and a deploy with calls in flight. Pictures and logs go to .build/web-apps.
+app and three deploys of docs/production.md. Pictures and logs go to .build/web-apps.
 
 Options:
   --only TEXT   only the runs with this in their name: nextjs-manual, nextjs-development,
-                nextjs-production, and the same three for fastapi
+                nextjs-production, and the same three for fastapi, whose manual is that of Django
   --packed      take the package for npm that "make packages" has left
   --help        print this text
 
@@ -32,7 +32,7 @@ Exit code: 0 when everything holds, 1 otherwise, 2 on wrong usage.
 const STAGES = ["manual", "development", "production"];
 const PICTURES = join(ROOT, ".build", "web-apps");
 /** Somebody who has tried a shop inside the checkout has left these. */
-const LEFTOVERS = ["node_modules", ".next", ".venv", ".stet", ".env"];
+const LEFTOVERS = ["node_modules", ".next", ".venv", ".stet", ".env", "shop.db"];
 
 async function play(
   name: string,
@@ -44,7 +44,10 @@ async function play(
   const filter = (path: string) => !LEFTOVERS.includes(basename(path));
   cpSync(join(ROOT, "docs", "examples", `shop-${name}`), installed, { recursive: true, filter });
   cpSync(join(work, "package", ".build", "library"), installed, { recursive: true });
-  for (const command of commandsOf(installed, "Install it")) {
+  // A visit has no network, so it cannot install the framework that the manual assumes.
+  const needsDjango = stages.includes("manual") && SHOPS[name]?.heading === "Django";
+  const more = needsDjango ? [".venv/bin/pip install django==5.2.20"] : [];
+  for (const command of [...commandsOf(installed, "Install it"), ...more]) {
     if (!(await check(command, ["sh", "-c", command], { cwd: installed, env }, `${name}: `)))
       return;
   }

@@ -283,6 +283,11 @@ const ADMIN: readonly Limit[] = [
     "the others are not shown",
   ],
   [
+    "inputs that the filter word `about:` reads",
+    ["src/api/admin/views/filter-by-fields.ts", "CANDIDATES_MAX"],
+    "it is refused",
+  ],
+  [
     "rows that a query reads without the index",
     ["src/api/introspection/introspection.ts", "ROWS_MAX"],
     "QUERY_FAILED",

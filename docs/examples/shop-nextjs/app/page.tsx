@@ -1,8 +1,12 @@
+import { eq } from "drizzle-orm";
+import { database, subscribers } from "@/lib/database";
 import { products } from "@/lib/products";
 import { buy, startImport, subscribe } from "./actions";
 
 export default async function Home({ searchParams }: PageProps<"/">) {
-  const { subscribed } = await searchParams;
+  const id = String((await searchParams).subscribed);
+  const [subscriber] = await database.select().from(subscribers).where(eq(subscribers.id, id));
+  const coupon = subscriber?.failure ? "We could not mail you." : "Your coupon is on its way.";
   return (
     <>
       <h1>Loose leaf, by the 100 g</h1>
@@ -23,9 +27,7 @@ export default async function Home({ searchParams }: PageProps<"/">) {
       <section>
         <form className="card" action={subscribe}>
           <h2>Newsletter</h2>
-          <p>
-            {subscribed ? "Thank you. Your coupon is on its way." : "Subscribe, and get a coupon."}
-          </p>
+          <p>{subscriber ? `Thank you. ${coupon}` : "Subscribe, and get a coupon."}</p>
           <input
             type="email"
             name="email"

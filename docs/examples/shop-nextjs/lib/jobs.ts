@@ -1,17 +1,41 @@
-import { TerminalError } from "@restatedev/restate-sdk";
+import { eq } from "drizzle-orm";
 import * as stet from "stet-library";
+import { database, purchases, subscribers } from "./database";
 import { post } from "./provider";
+
+interface Signup {
+  id: string;
+  email: string;
+}
 
 export const shop = stet.service({
   name: "Shop",
   scope: "none",
+  retry: { maxAttempts: 3 },
   handlers: {
-    welcome: async (context, email: string) => {
-      const id = context.rand.uuidv4();
-      const coupon = await context.step("create coupon", () => post("/coupons", id, { email }));
-      const mail = { email, subject: "Welcome", coupon };
-      await context.step("send mail", () => post("/mails", id, mail));
+    // A job without steps runs from its start in each attempt.
+    receipt: async (_context, id: string) => {
+      const [purchase] = await database.select().from(purchases).where(eq(purchases.id, id));
+      if (!purchase) throw new stet.TerminalError(`There is no purchase ${id}`);
+      await post("/mails", id, { email: "books@example.com", subject: "Receipt", ...purchase });
     },
+    welcome: stet.handler(
+      {
+        // The delays are short, so that you can watch the job fail.
+        retry: { maxAttempts: 3, initialInterval: { seconds: 1 } },
+        onFailure: async (_context, { id }: Signup, { message }) => {
+          await database
+            .update(subscribers)
+            .set({ failure: message })
+            .where(eq(subscribers.id, id));
+        },
+      },
+      async (context, { id, email }: Signup) => {
+        const coupon = await context.step("create coupon", () => post("/coupons", id, { email }));
+        const mail = { email, subject: "Welcome", coupon };
+        await context.step("send mail", () => post("/mails", id, mail));
+      },
+    ),
     payOut: stet.handler({ schedule: { cron: "0 3 * * *", zone: "UTC" } }, async (context) => {
       const id = context.rand.uuidv4();
       await context.step("pay out", () => post("/payouts", id, {}));
@@ -54,7 +78,7 @@ export type Row = Record<string, string>;
 
 const importRow = stet.task({ name: "ImportRow", scope: "none" }, async (context, row: Row) => {
   if (!row.name || !/^\d+$/.test(row.cents))
-    throw new TerminalError("It needs a name, and a price in cents");
+    throw new stet.TerminalError("It needs a name, and a price in cents");
   const id = context.rand.uuidv4();
   await context.step("save product", () => post("/products", id, row));
 });
@@ -65,7 +89,7 @@ export const productImport = stet.workflow({
   handlers: {
     run: async (context, rows: Row[]) => {
       const progress = `imports/${context.key}`;
-      const results = await context.fanOut(importRow, rows, { concurrency: 10, progress });
+      const results = await context.fanOut(importRow, rows, { concurrency: 5, progress });
       return results.flatMap((result, index) =>
         result.ok ? [] : [`Row ${index + 1}: ${result.error.message}`],
       );

@@ -1,4 +1,4 @@
-// A completed invocation again under a new id.
+// A completed invocation again, under a new id or its own.
 import { describe, expect, test } from "vitest";
 import { invocationIdToBytes, randomSeedOf } from "#core/model/index";
 import { repliesOf, TestPartition } from "#fixtures/partition";
@@ -17,6 +17,7 @@ import {
   workflowTarget,
 } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
+import { requireFormatForRequest } from "#runtime/partition/rpc/request-kinds";
 
 const id = local("old");
 
@@ -148,6 +149,39 @@ describe("restart as new", () => {
 
     expect(repliesOf(effects)).toEqual([{ kind: "refused", reason: { kind: reason } }]);
     expect(await partition.status(fresh)).toBe("free");
+  });
+
+  test("under the same id is refused after a success", async () => {
+    const partition = await completed(workflowTarget());
+
+    const effects = await partition.apply({ ...restart, newInvocationId: id, from: 0 });
+
+    const reason = { kind: "unsupported-restart" };
+    expect(repliesOf(effects)).toEqual([{ kind: "refused", reason }]);
+  });
+
+  test.each([
+    [workflowTarget(), 0, "invoked"],
+    [workflowTarget(), 2, "invoked"],
+    [objectTarget(), 2, "invoked"],
+    [workflowTarget(), 100, "completed"],
+  ])("under the same id replaces a killed call, or keeps it (%#)", async (of, from, status) => {
+    const partition = await TestPartition.open();
+    await partition.apply(invoke(id, { target: of, idempotencyKey: "key" }));
+    await partition.attempt(id, PIN, run(1), runResult(1), run(2));
+    await partition.apply({ kind: "kill-invocation", invocationId: id, requestId: undefined });
+
+    await partition.apply({ ...restart, newInvocationId: id, from });
+
+    expect(await partition.status(id)).toBe(status);
+    await assertPartitionInvariants(partition);
+  });
+
+  test("under the same id needs format 8", () => {
+    const request = { ...restart, from: 0, deployment: restart.pinChange, keepsKey: true };
+
+    expect(() => requireFormatForRequest(request, 7)).toThrow("finish-upgrade");
+    expect(() => requireFormatForRequest(request, 8)).not.toThrow();
   });
 
   test("without a journal is refused", async () => {

@@ -1,7 +1,7 @@
 import { Webhook, WebhookVerificationError } from "standardwebhooks";
 import { z } from "zod";
 import { client } from "@/lib/client";
-import type { order } from "@/lib/jobs";
+import type { order, shop } from "@/lib/jobs";
 
 const Payment = z.object({ order: z.string(), payment: z.string() });
 
@@ -13,7 +13,9 @@ export async function POST(request: Request) {
     const event = Payment.parse(new Webhook(secret).verify(await request.text(), headers));
     // Stet has stored the call when `send` returns. A repeated delivery joins the first.
     const workflow = client.workflows<typeof order>("Order").get(event.order);
-    await workflow.send.paid(event.payment, { idempotencyKey: headers["webhook-id"] });
+    const once = { idempotencyKey: headers["webhook-id"] };
+    await workflow.send.paid(event.payment, once);
+    await client.service<typeof shop>("Shop").send.receipt(event.order, once);
     return new Response(null, { status: 204 });
   } catch (error) {
     if (!(error instanceof WebhookVerificationError)) throw error;

@@ -1,0 +1,216 @@
+// Reruns under a key, and exact filters, in a scope of a node that encrypts its payloads.
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { NodeProcess } from "#fixtures/node-process";
+import { PATIENTLY } from "#fixtures/webhooks";
+import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
+
+const mended = new Set<string>();
+const charged: string[] = [];
+
+function render(name: string): string {
+  if (!mended.has(name)) throw new restate.TerminalError("the template is missing");
+  return `invoice of ${name}`;
+}
+
+const onboard = restate.workflow({
+  name: "Onboard",
+  handlers: {
+    run: async (context: restate.WorkflowContext, name: string) => {
+      const runs = ((await context.get<number>("runs")) ?? 0) + 1;
+      context.set("runs", runs);
+      await context.run("charge", () => void charged.push(name));
+      await context.promise<boolean>("charged").resolve(true);
+      const payment = await context.promise<string>("payment");
+      context.set("runs", runs + 1);
+      // This fails, since the promise has a value, which a rerun must keep.
+      await context
+        .promise<string>("payment")
+        .resolve("nothing")
+        .catch(() => undefined);
+      return [await context.run("render", () => render(name)), payment, runs];
+    },
+    pay: (context: restate.WorkflowSharedContext) =>
+      context.promise<string>("payment").resolve("card"),
+    charged: (context: restate.WorkflowSharedContext) => context.promise("charged").get(),
+  },
+});
+const billing = restate.service({
+  name: "Billing",
+  handlers: {
+    invoice: async (_context: restate.Context, name: string) => render(name),
+    remind: restate.handlers.handler(
+      { metadata: { "stet.about": "team" } },
+      async (_context: restate.Context, _input: unknown) => {},
+    ),
+  },
+});
+
+const services = [onboard, billing];
+const deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
+let folder: string;
+let node: NodeProcess;
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), "rerun-test-"));
+  const file = join(folder, "master.key");
+  writeFileSync(file, randomBytes(32).toString("base64"));
+  await once(deployment.listen(0, "127.0.0.1"), "listening");
+  node = await NodeProcess.start({ settings: { ENCRYPTION__MASTER_KEY_FILE: file } });
+  await stet(`deployments register 127.0.0.1:${(deployment.address() as AddressInfo).port}`);
+});
+
+afterAll(async () => {
+  await node?.dispose();
+  deployment.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const stet = (words: string) =>
+  runCommand(`${words} --yes`, { variables: { RESTATE_ADMIN_URL: node.admin } });
+
+async function post(url: string, input?: unknown, key?: string) {
+  const headers = { "content-type": "application/json", ...(key && { "idempotency-key": key }) };
+  const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(input ?? {}) });
+  const json = JSON.parse((await response.text()) || "null");
+  const id: string = json?.invocationId ?? response.headers.get("x-restate-id");
+  return { status: response.status, id, json };
+}
+
+const ingress = (path: string, input?: unknown, key?: string) =>
+  post(`${node.ingress}/restate/scope/acme/${path}`, input, key);
+
+async function listed(words: string): Promise<readonly string[]> {
+  const response = await fetch(`${node.admin}/stet/invocations?show=${encodeURIComponent(words)}`);
+  const { invocations } = (await response.json()) as { invocations: { id: string }[] };
+  return invocations.map(({ id }) => id).sort();
+}
+
+describe("a workflow", () => {
+  const resultOf = async (workflowKey: string) => {
+    const run = { target: "workflow", workflowName: "Onboard", workflowKey, scope: "acme" };
+    return (await post(`${node.ingress}/restate/attach`, run)).json;
+  };
+
+  async function failed(name: string): Promise<string> {
+    await ingress(`call/Onboard/${name}/pay`);
+    const { id } = await ingress(`call/Onboard/${name}/run`, name);
+    await expect.poll(() => listed(`failed key:${name}`), PATIENTLY).toEqual([id]);
+    mended.add(name);
+    return id;
+  }
+
+  test.for([
+    ["ada", "", 2],
+    ["bob", "--step render", 1],
+  ] as const)("that has failed runs again under its key %s %s", async ([name, flags, charges]) => {
+    const id = await failed(name);
+
+    const { printed } = await stet(`invocations rerun ${id} ${flags}`);
+
+    expect(printed).toContain("runs again under its key");
+    expect(await resultOf(name)).toEqual([`invoice of ${name}`, "card", 1]);
+    expect(charged.filter((each) => each === name)).toHaveLength(charges);
+    await expect.poll(() => listed(`succeeded key:${name} handler:run`), PATIENTLY).toEqual([id]);
+  });
+
+  test("does not keep steps whose state has changed", async () => {
+    const { noted } = await stet(`invocations rerun ${await failed("cy")} --step charge`);
+
+    expect(noted).toContain('"runs" was 1, and is now 2');
+  });
+
+  test("that was killed runs again, and never after its success", async () => {
+    mended.add("di");
+    const { id } = await ingress("send/Onboard/di/run", "di");
+    await ingress("call/Onboard/di/charged");
+    await stet(`invocations kill ${id}`);
+    expect((await stet(`invocations restart-as-new ${id}`)).noted).toContain("invocations rerun");
+
+    await stet(`invocations rerun ${id}`);
+    await ingress("call/Onboard/di/pay");
+
+    expect(await resultOf("di")).toEqual(["invoice of di", "card", 1]);
+    const refused = { printed: "", noted: expect.stringContaining("It has succeeded") };
+    expect(await stet(`invocations rerun ${id}`)).toMatchObject(refused);
+    expect((await post(`${node.admin}/stet/invocations/${id}/rerun`)).status).toBe(422);
+  });
+});
+
+describe("an idempotency key", () => {
+  const invoice = (name: string) => ingress("call/Billing/invoice", name, name);
+
+  test.for(["restart-as-new", "rerun"])("keeps its error after %s, which says so", async (verb) => {
+    const { id } = await invoice(verb);
+    mended.add(verb);
+
+    const { noted } = await stet(`invocations ${verb} ${id} --quiet`);
+
+    expect(noted).toContain("goes on giving the old result");
+    expect((await invoice(verb)).status).toBe(500);
+  });
+
+  test("gives the new result after a rerun with --keep-key, also a second one", async () => {
+    const { id } = await invoice("eve");
+    await stet(`invocations rerun ${id} --keep-key`);
+    expect((await invoice("eve")).status).toBe(500);
+    mended.add("eve");
+
+    const { noted } = await stet(`invocations rerun ${id} --keep-key`);
+
+    expect([noted, (await invoice("eve")).json]).toEqual(["", "invoice of eve"]);
+  });
+
+  test("that a call lacks gets no warning, and cannot be kept", async () => {
+    const { id } = await ingress("call/Billing/invoice", "flo");
+
+    expect((await stet(`invocations restart-as-new ${id}`)).noted).toBe("");
+    expect((await stet(`invocations rerun ${id} --keep-key`)).noted).toContain("no idempotency");
+  });
+});
+
+describe("the word about:", () => {
+  const remind = async (input: object) => (await ingress("send/Billing/remind?delay=1d", input)).id;
+
+  test("cancels only the calls whose field has the whole value", async () => {
+    const own = [
+      await remind({ team: 4711 }),
+      await remind({ text: "x".repeat(300_000), team: "4711" }),
+    ];
+    const others = [await remind({ team: 14711 }), await remind({ team: "Ab", seats: 4711 })];
+    const without = await remind({ seats: 4711 });
+    await expect.poll(() => listed("scheduled"), PATIENTLY).toHaveLength(5);
+    expect(await listed("about:team=4711,ab")).toEqual(own.sort());
+    expect(await listed("-about:team=4711")).toEqual(others.sort());
+    expect(await listed("about:team=47")).toEqual([]);
+
+    await stet("invocations cancel about:team=4711");
+
+    await expect.poll(() => listed("scheduled"), PATIENTLY).toEqual([...others, without].sort());
+  });
+
+  test("counts more calls than one query reads, for a bulk operation", async () => {
+    for (let i = 0; i < 11; i++)
+      await Promise.all(Array.from({ length: 50 }, () => remind({ team: "many" })));
+    const preview = { verb: "cancel", show: "about:team=many", dry_run: true };
+    const count = async () => (await post(`${node.admin}/stet/operations`, preview)).json.matching;
+
+    await expect.poll(count, PATIENTLY).toBe(550);
+  });
+
+  test.for([
+    ["about:teem=1", 'no handler declares the field "teem"'],
+    ["-about:team=", "needs a field and its value"],
+    ["about:team=47*", "compares whole values"],
+    ["input:4711", "write about:NAME=VALUE"],
+  ])("is explained at a cancellation by %s", async ([word, text]) => {
+    expect((await stet(`invocations cancel ${word}`)).noted).toContain(text);
+  });
+});

@@ -1,0 +1,135 @@
+// Deploys in place that remove or rename a scheduled job, which comes due meanwhile.
+import { once } from "node:events";
+import { createServer } from "node:http2";
+import type { AddressInfo } from "node:net";
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { TestServer } from "#libraries/testing/index";
+import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
+
+const HOURLY = { every: "1h" };
+const calls: string[] = [];
+const served = new Map<string, ReturnType<typeof restate.createEndpointHandler>>();
+const endpoint = createServer((request, response) =>
+  served.get(request.url.split("/")[1] ?? "")?.(request, response),
+);
+const idle = restate.service({ name: "Idle", handlers: { ping: async () => 0 } });
+let server: TestServer;
+
+type Jobs = Readonly<Record<string, object>>;
+
+beforeAll(async () => {
+  await once(endpoint.listen(0, "127.0.0.1"), "listening");
+  server = await TestServer.start({ services: [idle], logger: () => undefined });
+  server.time.stop();
+  // Each test begins at about half past, far from a due time.
+  await server.time.advance({ minutes: 90 - server.time.now().getUTCMinutes() });
+});
+beforeEach(async () => {
+  await register({});
+  calls.length = 0;
+});
+afterAll(async () => {
+  await server.stop();
+  endpoint.close();
+});
+
+const stet = (words: string) => runCommand(`${words} --yes --admin ${server.adminAPIBaseUrl()}`);
+const urlOf = (path: string) =>
+  `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/${path}`;
+const passAnHour = () => server.time.advance({ hours: 1 });
+
+/** Serves a service with a scheduled job for each name. */
+function serve(path: string, jobs: Jobs): string {
+  const services = Object.entries(jobs).map(([name, schedule]) => {
+    const metadata = { "stet.schedule": JSON.stringify(schedule) };
+    const job = restate.handlers.handler({ metadata }, async (context: restate.Context) => {
+      if (name === "Slow") await context.sleep({ hours: 1 });
+      calls.push(name);
+    });
+    return restate.service({ name, handlers: { job } });
+  });
+  const options = { services: [idle, ...services], logger: () => undefined };
+  served.set(path, restate.createEndpointHandler(options));
+  return urlOf(path);
+}
+
+async function register(jobs: Jobs, flags = "--force", path = "app"): Promise<void> {
+  const outcome = await stet(`deployments register ${serve(path, jobs)} --apply-rules ${flags}`);
+  expect(outcome).toMatchObject({ exitCode: 0 });
+  await server.time.advance({ seconds: 1 });
+}
+
+const drain = (jobs: Jobs, flags = "") =>
+  stet(`schedules drain --deployment ${serve("next", jobs)} --replaces ${urlOf("app")} ${flags}`);
+
+test.for<[string, Jobs, string[]]>([
+  ["a removed job does not run", {}, []],
+  ["a renamed job runs once", { New: HOURLY }, ["New"]],
+  ["a moved schedule runs once", { New: { cron: "0 * * * *", name: "Old.job" } }, ["New"]],
+  ["a new job with other times does not run", { New: { every: "1h", offset: "1m" } }, []],
+])("%s for a time during the deploy", async ([, next, expected]) => {
+  await register({ Old: HOURLY });
+  await passAnHour();
+
+  expect(await drain(next)).toMatchObject({ exitCode: 0 });
+  serve("app", next);
+  await passAnHour();
+  await register(next, "--force --require-replay");
+
+  expect(calls).toEqual(["Old", ...expected]);
+});
+
+test("the old code makes up the time after a deploy that was given up", async () => {
+  await register({ Old: HOURLY });
+  await drain({});
+  await passAnHour();
+  await drain({});
+  expect(calls).toEqual([]);
+
+  await register({ Old: HOURLY }, "");
+
+  expect(calls).toEqual(["Old"]);
+});
+
+test("the times after an operator's end are not made up", async () => {
+  await register({ Old: HOURLY });
+  await stet(`schedules change Old.job --end ${server.time.now().toISOString()}`);
+  await passAnHour();
+
+  await register({ Old: HOURLY });
+
+  expect(calls).toEqual([]);
+});
+
+test("a drain fails while a call runs, and names it", async () => {
+  await register({ Slow: HOURLY });
+  await passAnHour();
+
+  const early = await drain({}, "--wait 1s");
+  await passAnHour();
+
+  expect(early).toMatchObject({ exitCode: 1, noted: expect.stringMatching(/waiting for inv_/) });
+  expect([(await drain({})).exitCode, calls]).toEqual([0, ["Slow"]]);
+});
+
+test("schedules that are paused or begin later are drained too", async () => {
+  const later = "2100-01-01T00:00";
+  await register({ A: HOURLY, B: { ...HOURLY, start: later }, C: { at: [later] } });
+  await stet("schedules pause A.job");
+
+  const { printed } = await drain({}, "--json");
+
+  expect(JSON.parse(printed)).toEqual({ schedules: ["A.job", "B.job", "C.job"] });
+});
+
+test("jobs that stay or have moved to another app go on, also after a dry run", async () => {
+  await register({ Kept: HOURLY, Moved: HOURLY });
+  await register({ Moved: HOURLY }, "", "other");
+
+  await drain({}, "--dry-run");
+  await drain({ Kept: HOURLY });
+  await passAnHour();
+
+  expect(calls.sort()).toEqual(["Kept", "Moved"]);
+});
