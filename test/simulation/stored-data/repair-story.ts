@@ -15,6 +15,7 @@ import {
   PIN,
   requestId,
   run,
+  workflowTarget,
 } from "#fixtures/partition-commands";
 
 const SUCCESS = { kind: "success", value: bytes("by hand") } as const;
@@ -50,6 +51,24 @@ export async function repairs(partition: TestPartition): Promise<void> {
     await partition.apply({ ...restart, newInvocationId: local(name), ...edit });
   }
   await partition.attempt(local("other-result"), output(), END);
+  await rerunWorkflow(partition);
+}
+
+/** A killed workflow runs again under its id, without its state and its own promise. */
+async function rerunWorkflow(partition: TestPartition): Promise<void> {
+  const id = local("rerun-workflow");
+  const of = { invocationId: id, requestId: requestId(43) } as const;
+  await partition.apply(invoke(id, { target: { ...workflowTarget(), key: "rerun" } }));
+  await partition.attempt(
+    id,
+    PIN,
+    command({ kind: "set-state", key: "status", value: bytes("1") }),
+    command({ kind: "complete-promise", key: "own", result: SUCCESS, completionId: 1 }),
+  );
+  await partition.apply({ kind: "kill-invocation", ...of });
+  const how = { newInvocationId: id, from: 0, pinChange: KEEP, retention: KEPT };
+  await partition.apply({ kind: "restart-invocation", ...of, ...how });
+  await partition.attempt(id, output(), END);
 }
 
 /** Reruns of an object keep a write of its state: one starts at once, and one waits for the key. */

@@ -95,6 +95,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     kind: "restart-invocation",
     invocationId,
     from: 3,
+    keepsKey: true,
     input: Uint8Array.of(1),
     given: { index: 3, result: { kind: "success", value: Uint8Array.of(2) } },
     deployment: { kind: "latest" },
@@ -109,7 +110,12 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     expectedVersion: "12",
     state: [["a", bytes("1")]],
   },
-  "put-schedule": { kind: "put-schedule", definition: schedule("report"), expected: 4 },
+  "put-schedule": {
+    kind: "put-schedule",
+    definition: schedule("report"),
+    expected: 4,
+    afterMs: 1_800_000_000_000,
+  },
   "change-schedule": {
     kind: "change-schedule",
     scheduleId: invocationId,
