@@ -236,8 +236,8 @@ function useRunKeys(run: InvocationView): void {
  * handler's last successful run.
  */
 async function compare(run: InvocationView): Promise<void> {
-  const found =
-    run.restarted_from ?? (await findExampleInvocation(run, new AbortController().signal));
+  const origin = run.restarted_from === run.id ? null : run.restarted_from;
+  const found = origin ?? (await findExampleInvocation(run, new AbortController().signal));
   const other = found === undefined || found === "later" ? NO_RUN_TO_COMPARE : found;
   updateUrlQuery({ with: other, step: undefined, flames: undefined }, false);
 }
