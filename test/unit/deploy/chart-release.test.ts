@@ -98,6 +98,15 @@ describe("an upgrade", () => {
     return renderChart(values, "stet", upgrade({ "StatefulSet/stet": set }));
   };
 
+  test("that forgets replicaCount deletes no volume", () => {
+    const storage = { retention: { whenScaled: "Delete" } };
+
+    expect(over(2, {})({ storage })).toThrow("would delete volumes");
+    expect(over(1, {})({ storage })).not.toThrow();
+    expect(over(2, {})({})).not.toThrow();
+    expect(over(5, {})({ storage, replicaCount: 3 })).not.toThrow();
+  });
+
   test.each(["Delete", "Retain"])("warns of whenScaled only if it deletes: %s", (whenScaled) => {
     const { notes } = over(3, {})({ replicaCount: 3, storage: { retention: { whenScaled } } })();
 

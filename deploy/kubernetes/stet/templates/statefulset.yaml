@@ -1,6 +1,10 @@
 {{- $name := include "stet.fullname" . }}
 {{- $tls := include "stet.tlsSecret" . }}
 {{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $deletes := eq (toString (.Values.storage.retention).whenScaled) "Delete" }}
+{{- if and $deletes (eq (int .Values.replicaCount) 1) (gt (int (($before).spec).replicas) 1) }}
+{{- fail "The default replicaCount of 1 would delete volumes. Set it as before. To shrink to one pod, drain the others, and use kubectl scale first" }}
+{{- end }}
 {{- /* After `helm uninstall`, the permit of the Job tells how the volumes were protected. */}}
 {{- if and (not $before) (include "stet.claimCount" . | int) }}
 {{- $before = lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-provision" $name) }}

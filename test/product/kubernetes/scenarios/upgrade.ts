@@ -35,6 +35,8 @@ async function upgradeThree(previous: Build, chart: string): Promise<void> {
   const ledger = await site.installThree(previous, OLD_IMAGE);
   const listVolumes = () => shell("kubectl get pvc --output 'jsonpath={..volumeName}'");
   const volumes = await listVolumes();
+  const shrink = `helm upgrade stet ${chart} --set storage.retention.whenScaled=Delete`;
+  await assert.rejects(shell(shrink), /would delete volumes/);
   const command = `helm upgrade stet ${chart} ${SMALL} --set replicaCount=3`;
   await ledger.during("helm upgrade", () => site.roll(command));
   await site.untilWhole(3);
