@@ -163,6 +163,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: The deployment cannot be reached, and its calls wait"
           description: "Start it, or check the network to it; the calls then continue by themselves. If it is up but silent, a step may block its process for longer than http2-keep-alive-timeout"
+      - alert: StetResponsesCutOff
+        expr: max by (cluster_name, node_name) (stet_condition{code="RESPONSES_CUT_OFF"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: A call's responses keep ending after the same time, as by a proxy's or host's timeout"
+          description: "Raise the timeout that matches this time, such as proxy_read_timeout (nginx), --timeout (Gunicorn), idleTimeout (Bun) or your platform's longest request, or split the step. If none matches, look for a crash in the app's log"
       - alert: StetWorkersKeepCrashing
         expr: max by (cluster_name, node_name) (stet_condition{code="WORKERS_KEEP_CRASHING"}) > 0
         for: 5m
@@ -182,8 +189,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node_name }}: The deployment has a journal or protocol mismatch, and its calls wait"
-          description: "Look at the code in the log. Most often, the code of a handler has changed while calls were running: restore the old version, and register the new one beside it"
+          summary: "{{ $labels.node_name }}: The deployment refuses calls or has a journal mismatch, and its calls wait"
+          description: "Look at the error of the calls. After a mismatch, a handler's code has changed while they were running: restore the old version, and register the new one beside it"
       - alert: StetDeploymentOpen
         expr: max by (cluster_name, node_name) (stet_condition{code="DEPLOYMENT_OPEN"}) > 0
         for: 5m

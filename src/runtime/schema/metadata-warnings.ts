@@ -23,13 +23,13 @@ import { SCHEDULE_METADATA } from "./service-schedules.ts";
 export const KNOWN_METADATA_NAMES: readonly string[] = [
   ...FLOW_METADATA.map((field) => `stet.${field}`),
   ...Object.values(OBJECT_METADATA),
+  APP_CONCURRENCY_METADATA,
   SCOPE_METADATA,
   RULES_METADATA,
   SCHEDULE_METADATA,
   ABOUT_METADATA,
   TOOL_METADATA,
   TOOL_ONCE_METADATA,
-  APP_CONCURRENCY_METADATA,
 ];
 /**
  * Matches `stet.*` names, including those with the wrong case or another separator than the dot.

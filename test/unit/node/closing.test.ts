@@ -49,6 +49,7 @@ test("events close although their service has failed to load", async () => {
         document: { deployments: [] },
         latestRevisions: () => [],
         callableServices: () => [],
+        appBounds: new Map(),
       }),
       onChange: watch,
     },

@@ -155,7 +155,7 @@ describe("violations are cut at the edge", () => {
     ["an unknown command", message(0x040f), "unknown protocol.message code 0x040F"],
     ["an unknown control message", message(0x0100), "unknown protocol.message code 0x0100"],
     ["a custom message", message(0xfc00), "unknown protocol.message code 0xFC00"],
-    ["the last type", message(0xffff), "unknown protocol.message code 0xFFFF"],
+    ["the last type before keep-alive", message(0xfffe), "unknown protocol.message code 0xFFFE"],
     ["End without Output", END, "received End, but the journal holds no Output"],
     [
       "a proposal without result",
