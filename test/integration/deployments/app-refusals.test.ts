@@ -71,7 +71,6 @@ test.each<[string, string, Refusal]>([
   const registered = await stet(`deployments register ${address} --force`);
   const checked = await stet(`replay --deployment ${address}`);
 
-  console.log(registered, "\n", checked, "\n", await describe());
   expect([registered, checked]).toEqual(Array(2).fill(expect.stringContaining(remedy)));
   expect(registered + checked + (await describe())).not.toMatch(
     /<\/|Start it|secret|Django Version/,
