@@ -92,8 +92,7 @@ beforeAll(async () => {
   server = await TestServer.start({ services, fates, alwaysReplay: true, logger: () => undefined });
 });
 afterAll(() => server.stop());
-beforeEach(async () => {
-  await server.reset();
+beforeEach(() => {
   server.time.stop();
   startMs = server.time.now().getTime();
   seen = [];

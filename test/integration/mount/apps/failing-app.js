@@ -11,7 +11,9 @@ Sentry.init({ dsn: process.env.SENTRY_DSN });
 
 function onError(error, { service, handler, invocationId, isFinal }) {
   const tags = { job: `${service}/${handler}`, invocation: invocationId };
-  Sentry.captureException(error, { tags, level: isFinal ? "error" : "warning" });
+  const level = isFinal ? "error" : "warning";
+  // Without the fingerprint, Sentry drops the last failure as a duplicate of the one before.
+  Sentry.captureException(error, { tags, level, fingerprint: ["{{ default }}", level] });
   return Sentry.flush(2000);
 }
 
