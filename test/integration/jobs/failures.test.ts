@@ -14,7 +14,7 @@ let startMs: number;
 let script: (context: Context) => Promise<unknown>;
 let server: TestServer;
 /** The server loses the next message with this text, and its connection. */
-let lost: string | undefined;
+let lost: RegExp | undefined;
 
 const see = (...values: unknown[]) => void seen.push(...values);
 const seeSecond = () => see(Math.round((Date.now() - startMs) / 1_000));
@@ -85,7 +85,7 @@ const item = stet.task({ name: "Item", scope: "none", onFailure: seeInput }, ref
 beforeAll(async () => {
   const services = [webhooks, jobs, flow, item];
   const fates = ({ text }: { text: string }) => {
-    if (text !== lost) return "arrives";
+    if (!lost?.test(text)) return "arrives";
     lost = undefined;
     return "is-lost";
   };
@@ -267,14 +267,15 @@ const FAILED = { state: "failed" };
 const PAUSED = { state: "running", paused: true };
 
 test.each<[string, string, typeof script, object]>([
-  ["message to Jobs/cut_onFailure", "code fails", down, FAILED],
+  ["message", "code fails", down, FAILED],
   ["result", "step fails", (context) => context.step("post", down), FAILED],
   ["result", "code gives up", refuse, FAILED],
   ["result", "code fails", down, PAUSED],
   ["result", "code then succeeds", async () => lost && down(), PAUSED],
-  ["end", "code fails", down, FAILED],
+  ["end", "step fails", (context) => context.step("post", down), FAILED],
+  ["end", "code fails", down, PAUSED],
 ])("onFailure runs once after the loss of the %s of a job whose %s", async (text, _, job, end) => {
-  lost = `the ${text} of Jobs/cut`;
+  lost = new RegExp(`^the ${text}( to.*)? of Jobs/cut$`);
 
   const status = await play("cut", job);
 
