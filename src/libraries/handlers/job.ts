@@ -75,7 +75,8 @@ export class Job {
         throw await this.#fail(error, name, isBounded);
       });
     const promise = this.#context.run<T>(name, once, options ?? {});
-    if (this.settings.onError === undefined) return promise;
+    // If the SDK counts the attempts, no report has been final yet.
+    if (this.settings.onError === undefined || !isBounded) return promise;
     return promise.map((value, failure) => {
       if (failure === undefined) return value as T;
       this.reported.add(failure);

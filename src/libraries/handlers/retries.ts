@@ -79,8 +79,9 @@ export function runnerOf(runner: Runner): RunStep {
         if (!(failure instanceof TerminalError)) throw failure;
         const refusal = limitErrorOfRecord(context, failure);
         const error = refusal ?? errorOfRecord(failure);
-        // No action has thrown a limit's refusal or a step's timeout.
-        if (!refusal && !(failure instanceof TimeoutError)) job?.reported.add(error);
+        // No final report precedes a limit's refusal, a timeout, or an end that the SDK decides.
+        const isEndedBySdk = policy === undefined && retries.maxRetryDuration !== undefined;
+        if (!refusal && !isEndedBySdk && !(failure instanceof TimeoutError)) job?.reported.add(error);
         // The option that has led to this record may be gone by now.
         const text = failure.metadata?.[RETRY_KEY];
         const after: Progress | undefined = text === undefined ? undefined : JSON.parse(text);

@@ -263,6 +263,16 @@ test.each<[string, string | Uint8Array<ArrayBuffer> | undefined, unknown[]]>([
 });
 
 const down = () => Promise.reject(new Error("down"));
+
+test.each<[string, typeof script]>([
+  ["run", (context) => context.run("post", down, { maxRetryAttempts: 1 })],
+  ["step", (context) => context.step("post", down, { maxRetryDuration: 0 })],
+])("a %s that the SDK ends is reported as final when it fails the job", async (_, job) => {
+  await play("watched", job);
+
+  expect(seen.slice(-2)).toMatchObject([{ message: "down" }, true]);
+});
+
 const FAILED = { state: "failed" };
 const PAUSED = { state: "running", paused: true };
 
