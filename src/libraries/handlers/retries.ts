@@ -81,7 +81,8 @@ export function runnerOf(runner: Runner): RunStep {
         const error = refusal ?? errorOfRecord(failure);
         // No final report precedes a limit's refusal, a timeout, or an end that the SDK decides.
         const isEndedBySdk = policy === undefined && retries.maxRetryDuration !== undefined;
-        if (!refusal && !isEndedBySdk && !(failure instanceof TimeoutError)) job?.reported.add(error);
+        if (!refusal && !isEndedBySdk && !(failure instanceof TimeoutError))
+          job?.reported.add(error);
         // The option that has led to this record may be gone by now.
         const text = failure.metadata?.[RETRY_KEY];
         const after: Progress | undefined = text === undefined ? undefined : JSON.parse(text);

@@ -277,7 +277,7 @@ const FAILED = { state: "failed" };
 const PAUSED = { state: "running", paused: true };
 
 test.each<[string, string, typeof script, object]>([
-  ["message", "code fails", down, FAILED],
+  ["send Jobs/cut_onFailure", "code fails", down, FAILED],
   ["result", "step fails", (context) => context.step("post", down), FAILED],
   ["result", "code gives up", refuse, FAILED],
   ["result", "code fails", down, PAUSED],
@@ -285,7 +285,7 @@ test.each<[string, string, typeof script, object]>([
   ["end", "step fails", (context) => context.step("post", down), FAILED],
   ["end", "code fails", down, PAUSED],
 ])("onFailure runs once after the loss of the %s of a job whose %s", async (text, _, job, end) => {
-  lost = new RegExp(`^the ${text}( to.*)? of Jobs/cut$`);
+  lost = new RegExp(`^the ${text} of Jobs/cut$`);
 
   const status = await play("cut", job);
 
