@@ -14,7 +14,7 @@ let startMs: number;
 let script: (context: Context) => Promise<unknown>;
 let server: TestServer;
 /** The server loses the next message with this text, and its connection. */
-let lost: string | undefined;
+let lost: RegExp | undefined;
 
 const see = (...values: unknown[]) => void seen.push(...values);
 const seeSecond = () => see(Math.round((Date.now() - startMs) / 1_000));
@@ -85,15 +85,14 @@ const item = stet.task({ name: "Item", scope: "none", onFailure: seeInput }, ref
 beforeAll(async () => {
   const services = [webhooks, jobs, flow, item];
   const fates = ({ text }: { text: string }) => {
-    if (text !== lost) return "arrives";
+    if (!lost?.test(text)) return "arrives";
     lost = undefined;
     return "is-lost";
   };
   server = await TestServer.start({ services, fates, alwaysReplay: true, logger: () => undefined });
 });
 afterAll(() => server.stop());
-beforeEach(async () => {
-  await server.reset();
+beforeEach(() => {
   server.time.stop();
   startMs = server.time.now().getTime();
   seen = [];
@@ -264,18 +263,29 @@ test.each<[string, string | Uint8Array<ArrayBuffer> | undefined, unknown[]]>([
 });
 
 const down = () => Promise.reject(new Error("down"));
+
+test.each<[string, typeof script]>([
+  ["run", (context) => context.run("post", down, { maxRetryAttempts: 1 })],
+  ["step", (context) => context.step("post", down, { maxRetryDuration: 0 })],
+])("a %s that the SDK ends is reported as final when it fails the job", async (_, job) => {
+  await play("watched", job);
+
+  expect(seen.slice(-2)).toMatchObject([{ message: "down" }, true]);
+});
+
 const FAILED = { state: "failed" };
 const PAUSED = { state: "running", paused: true };
 
 test.each<[string, string, typeof script, object]>([
-  ["message to Jobs/cut_onFailure", "code fails", down, FAILED],
+  ["send Jobs/cut_onFailure", "code fails", down, FAILED],
   ["result", "step fails", (context) => context.step("post", down), FAILED],
   ["result", "code gives up", refuse, FAILED],
   ["result", "code fails", down, PAUSED],
   ["result", "code then succeeds", async () => lost && down(), PAUSED],
-  ["end", "code fails", down, FAILED],
+  ["end", "step fails", (context) => context.step("post", down), FAILED],
+  ["end", "code fails", down, PAUSED],
 ])("onFailure runs once after the loss of the %s of a job whose %s", async (text, _, job, end) => {
-  lost = `the ${text} of Jobs/cut`;
+  lost = new RegExp(`^the ${text} of Jobs/cut$`);
 
   const status = await play("cut", job);
 
