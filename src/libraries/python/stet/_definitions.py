@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import inspect
+import logging
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass
@@ -33,7 +34,15 @@ from ._context import (
     WorkflowSharedContext,
 )
 from ._failures import FailureOptions, Retry
-from ._jobs import ON_FAILURE_SUFFIX, Failure, Job, KeptInput, as_one_step, failure_handler
+from ._jobs import (
+    ON_FAILURE_SUFFIX,
+    Failure,
+    Job,
+    KeptInput,
+    as_one_step,
+    failure_handler,
+    still_plain,
+)
 from ._limit import Unit
 from ._metadata import (
     CALL_OPTIONS,
@@ -163,7 +172,8 @@ class _Definition:
             own_name = name or function.__name__
             owner = f"The handler {self.name}/{own_name}"
             failures = _failure_options({**self._options, **options}, owner)
-            return self._add(register, own_name, function, options, failures)
+            added = self._add(register, own_name, function, options, failures)
+            return added if inspect.iscoroutinefunction(function) else still_plain(function, added)
 
         return decorate
 
@@ -253,6 +263,9 @@ def _described_input(hint: object, owner: str) -> TypeHint[Any]:
 def _with_features(job: Job) -> Callable[..., Awaitable[object]]:
     @functools.wraps(job.function)
     async def handler(context: restate.Context, *given: object) -> object:
+        if given and isinstance(given[0], _WrongInput):
+            place = f"{job.service}/{job.name} {context.request().id}"
+            logging.getLogger("stet").warning("%s: %s", place, given[0].problem)
         return await job.run(context, *map(_require_right, given))
 
     return handler

@@ -19,6 +19,7 @@ from ._context import Context, Features, host, rounds_of
 from ._failures import FailureOptions, Failures
 from ._json import encode
 from ._rounds import terminal_cause
+from ._running_steps import beat_until_end
 from ._sdk_internals import has_result, is_mock
 
 AsyncHandler = Callable[..., Awaitable[object]]
@@ -50,8 +51,12 @@ class Job:
     has_on_failure: bool
 
     async def run(self, context: restate.Context, *given: object) -> object:
-        def start(extended: Context) -> Awaitable[object]:
-            return self.function(extended, *given)
+        async def start(extended: Context) -> object:
+            try:
+                return await self.function(extended, *given)
+            except SystemExit as error:
+                # This would end the event loop of all handlers.
+                raise RuntimeError(f"The handler has raised {error!r}") from error
 
         if isinstance(context, Features) or is_mock(context):
             # A handler or a test calls this one as a function, and gets its exceptions.
@@ -155,6 +160,7 @@ def failure_handler(function: Any, read: Callable[[bytes], object], owner: str) 
         given = read(data), Failure(it["message"], it["code"], it["invocationId"])
 
         def plain() -> None:
+            beat_until_end()
             # The result is not recorded, so it may be a row of an ORM.
             result = function(_PlainContext(context), *given)
             if inspect.iscoroutine(result):
@@ -173,7 +179,8 @@ def as_one_step(function: Callable[..., object], name: str, owner: str) -> Async
     """Makes a handler of a plain function. No replay runs that again once it has returned."""
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"{owner} cannot be a generator")
-    first = next(iter(inspect.signature(function, eval_str=True).parameters.values()), None)
+    signature = inspect.signature(function, eval_str=True)
+    first = next(iter(signature.parameters.values()), None)
     # A task of another queue has its input in this place, and would get the context instead.
     if first is None or not (
         first.name.lstrip("_") in ("", "ctx", "context")
@@ -181,11 +188,30 @@ def as_one_step(function: Callable[..., object], name: str, owner: str) -> Async
     ):
         raise TypeError(f"{owner} needs a first parameter ctx: stet.Context, before its input")
 
+    def work(*given: object) -> Any:
+        beat_until_end()
+        return function(*given)
+
+    # Without an annotation, the result only has to be JSON, since no further code reads it.
+    if signature.return_annotation is not signature.empty:
+        work.__annotations__["return"] = signature.return_annotation
+
     @functools.wraps(function)
     async def handler(context: Context, *given: object) -> object:
-        return await context.step(name, function, _PlainContext(context), *given)
+        return await context.step(name, work, _PlainContext(context), *given)
 
     return handler
+
+
+def still_plain(function: Callable[..., object], handler: AsyncHandler) -> Callable[..., object]:
+    """Lets plain code call a plain handler. It would never await a coroutine."""
+
+    @functools.wraps(handler)
+    def call(context: object, *given: object) -> object:
+        is_async = isinstance(context, Features | restate.Context)
+        return (handler if is_async else function)(context, *given)
+
+    return call
 
 
 class _PlainContext:

@@ -47,6 +47,15 @@ class _RunningSteps:
             self._keeps_connection = keeps_connection
             self._loop.call_soon_threadsafe(self._start_sending)
 
+    def keep_beating(self, abort: Abort) -> None:
+        """Any thread may call this. The heartbeats end with the run that has this `abort`."""
+        if abort in self.aborts:
+            self.beat()
+            loop = self._loop
+            loop.call_soon_threadsafe(
+                loop.call_later, _INTERVAL_SECONDS / 2, self.keep_beating, abort
+            )
+
     def on_state(self, state: str | None) -> None:
         """Stops all steps if an answer says so, since the SDK waits for each of them."""
         for abort in self.aborts:
@@ -138,6 +147,12 @@ def heartbeat() -> None:
     run = _current("stet.heartbeat")
     run.abort.raise_if_aborted()
     run.steps.beat()
+
+
+def beat_until_end() -> None:
+    """A timeout cannot stop a thread, so it would only start the same work beside it."""
+    if (run := _run.get(None)) is not None:
+        run.steps.keep_beating(run.abort)
 
 
 def beat_while_queued() -> None:

@@ -4,12 +4,18 @@ import asyncio
 import contextvars
 import functools
 import inspect
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractAsyncContextManager, AbstractContextManager, nullcontext
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    contextmanager,
+    nullcontext,
+)
 from typing import Any
 
 from . import _orm
+from ._causes import ChainedError
 from ._running_steps import beat_while_queued
 
 Manager = AbstractContextManager[object] | AbstractAsyncContextManager[object]
@@ -64,32 +70,44 @@ async def call_function(
     return await _on_loop(lambda: result, around()) if inspect.isawaitable(result) else result
 
 
+@contextmanager
+def _keeping_errors(errors: list[Exception]) -> Iterator[None]:
+    """Notes a function's error, so that no context manager can turn it into a success."""
+    try:
+        yield
+    except (StopIteration, SystemExit) as error:
+        # A future refuses the first, and never completes. The second would end the event loop.
+        errors.append(ChainedError(f"The function has raised {error!r}"))
+        raise errors[0] from error
+    except Exception as error:
+        errors.append(error)
+        raise
+
+
 async def _on_loop(function: Callable[[], Awaitable[object]], manager: Manager) -> object:
-    result = None
+    errors: list[Exception] = []
     with _orm.async_queries():
         if isinstance(manager, AbstractAsyncContextManager):
             async with manager:
-                result = await function()
+                with _keeping_errors(errors):
+                    return await function()
         else:
-            with manager:
-                result = await function()
-    return result
+            with manager, _keeping_errors(errors):
+                return await function()
+    raise errors[0]
 
 
 async def _in_thread(
     function: Callable[[], object], manager: AbstractContextManager[object]
 ) -> Any:
     def work() -> object:
-        result = None
+        errors: list[Exception] = []
         try:
-            with manager:
-                result = function()
-        except StopIteration as error:
-            # A future refuses this exception, and would never complete.
-            raise RuntimeError("The function has raised StopIteration") from error
+            with manager, _keeping_errors(errors):
+                return function()
         finally:
             _orm.close_connections()
-        return result
+        raise errors[0]
 
     if (threads := pool.get()) is None:
         return await asyncio.to_thread(work)

@@ -37,7 +37,8 @@ def note(error: Exception, info: stet.ErrorInfo) -> object:
 @contextlib.contextmanager
 def session(info: stet.StepInfo) -> Iterator[None]:
     scene.sessions.append((info.step, threading.get_ident()))
-    yield
+    with contextlib.suppress(LookupError):
+        yield
     scene.commit()
 
 
@@ -72,6 +73,11 @@ def plain_job(ctx: stet.Context) -> Any:
 @bounded.handler(on_failure=mark, retry=stet.Retry(max_attempts=1))
 async def once(ctx: stet.Context) -> Any:
     return await scene.script(ctx)
+
+
+@bounded.handler()
+def unannotated(ctx):  # type: ignore[no-untyped-def]
+    return 1, plain_job(ctx)
 
 
 @account.handler(on_failure=mark_key, input_serde=BytesSerde(), accept="application/octet-stream")

@@ -22,7 +22,7 @@ from stet._causes import describe
 from stet.testing import Call, Server, StetError
 from stet.testing._requests import request
 
-from failing import Scene, job, once, plain_job, scene, unbounded, welcome
+from failing import Scene, job, once, plain_job, scene, unannotated, unbounded, welcome
 from services import HOUR, WAIT, journal_of, last_failure, until
 
 MESSAGE = "RuntimeError('no mail')\nCaused by: ConnectionError('refused')"
@@ -172,7 +172,9 @@ def test_a_result_that_cannot_be_sent_repeats_no_work(stet_server: Server) -> No
     assert scene.reports == [(None, 1, True)]
 
 
-def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(stet_server: Server) -> None:
+def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(
+    stet_server: Server, caplog: pytest.LogCaptureFixture
+) -> None:
     scene.script = lambda ctx: ctx.sleep(9 * HOUR)
     wrong: Any = "no list"
     calls = [stet_server.send(job, given) for given in ([1], [2], wrong)]
@@ -182,6 +184,7 @@ def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(stet_server: Serv
     calls[1].kill()
 
     assert [failure_of(stet_server, call)[0] for call in calls] == [409, 409, 400]
+    assert f"Bounded/job {calls[2].id}: The input" in caplog.text
     assert (scene.errors, scene.failures) == ([], [])
 
 
@@ -265,6 +268,8 @@ def test_a_plain_job_is_one_step_in_the_thread_of_its_session(stet_server: Serve
     [
         (lambda ctx: ctx.step("a", int), "no context.step. Define it with async def"),
         (lambda _: next(iter(())), "StopIteration"),
+        (lambda _: sys.exit(2), "SystemExit(2)"),
+        (lambda _: json.loads("{}")["swallowed by the session"], "KeyError"),
     ],
 )
 def test_a_plain_job_fails_with_its_mistake(stet_server: Server, script: Any, text: str) -> None:
@@ -272,6 +277,19 @@ def test_a_plain_job_fails_with_its_mistake(stet_server: Server, script: Any, te
 
     assert text in failure_of(stet_server, stet_server.send(plain_job))[1]
     assert until(lambda: scene.failures)[0][0] is None
+
+
+def test_a_plain_job_can_call_another_and_return_a_tuple(stet_server: Server) -> None:
+    scene.script = lambda _: "called"
+
+    assert stet_server.call(unannotated) == [1, "called"]
+
+
+@pytest.mark.parametrize("place", PLACES)
+def test_an_exit_fails_only_its_job(stet_server: Server, place: str | None) -> None:
+    scene.script = lambda ctx: PLACES[place](ctx, lambda: sys.exit(2))
+
+    assert "SystemExit(2)" in failure_of(stet_server, stet_server.send(once))[1]
 
 
 def test_a_test_gets_the_error_of_a_job_that_keeps_failing(

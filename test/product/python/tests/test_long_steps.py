@@ -21,6 +21,7 @@ SECOND = timedelta(seconds=1)
 LONG_SECONDS = 9
 
 steps = restate.Service("Steps", inactivity_timeout=SECOND, abort_timeout=SECOND)
+jobs = stet.Service("LongJobs", scope="none", inactivity_timeout=SECOND, abort_timeout=SECOND)
 starts: Counter[str] = Counter()
 ends: Counter[str] = Counter()
 done: set[str] = set()
@@ -59,10 +60,15 @@ async def run(plain: restate.Context, name: str) -> str:
         return await ctx.step("undo", lambda: "undone")
 
 
+@jobs.handler()
+def silent(ctx: stet.Context, name: str) -> str:
+    return asyncio.run(work(name, list))
+
+
 @pytest.fixture
 def server() -> Iterator[Server]:
     """Serves `Steps` over HTTP/1.1."""
-    with serving(restate.app([steps])) as url, running_server([]) as started:
+    with serving(restate.app([steps, jobs])) as url, running_server([]) as started:
         body = json.dumps({"uri": url, "use_http_11": True}).encode()
         headers = {"content-type": "application/json"}
         urlopen(Request(f"{started.admin}/deployments", body, headers)).close()
@@ -76,7 +82,12 @@ def test_steps_outlast_their_timeouts_and_can_still_be_stopped(server: Server) -
     kinds = ("beats", "thread", "streams")
     names = [f"{end}-{kind}" for end in ("finish", "cancel", "kill") for kind in kinds]
     calls = {name: server.send(run, name) for name in names}
-    all_steps = [*names, *(f"{name}-beside" for name in names if name.endswith("beats"))]
+    plain = server.send(silent, "finish-plain")
+    all_steps = [
+        *names,
+        "finish-plain",
+        *(f"{name}-beside" for name in names if name.endswith("beats")),
+    ]
 
     time.sleep(LONG_SECONDS)
 
@@ -90,6 +101,7 @@ def test_steps_outlast_their_timeouts_and_can_still_be_stopped(server: Server) -
         assert calls[f"cancel-{kind}"].result() == "undone"
         with pytest.raises(StetError, match="illed"):
             calls[f"kill-{kind}"].result()
+    assert plain.result() == "finish-plain"
     deadline = time.monotonic() + 50
     while ends != starts and time.monotonic() < deadline:
         time.sleep(0.05)
