@@ -169,7 +169,9 @@ describe("an idempotency key", () => {
   });
 
   test("that a call lacks gets no warning, and cannot be kept", async () => {
-    const { id } = await ingress("call/Billing/invoice", "flo");
+    const first = await invoice("flo");
+    const { id } = (await post(`${node.admin}/stet/invocations/${first.id}/rerun`)).json;
+    await expect.poll(() => listed(`failed id:${id}`), PATIENTLY).toEqual([id]);
 
     expect((await stet(`invocations restart-as-new ${id}`)).noted).toBe("");
     expect((await stet(`invocations rerun ${id} --keep-key`)).noted).toContain("no idempotency");
@@ -207,7 +209,7 @@ describe("the word about:", () => {
 
   test.for([
     ["about:teem=1", 'no handler declares the field "teem"'],
-    ["-about:team=", "needs a field and its value"],
+    ["scheduled -about:team=", "needs a field and its value"],
     ["about:team=47*", "compares whole values"],
     ["input:4711", "write about:NAME=VALUE"],
   ])("is explained at a cancellation by %s", async ([word, text]) => {

@@ -72,7 +72,7 @@ test.for<[string, Jobs, string[]]>([
   await register({ Old: HOURLY });
   await passAnHour();
 
-  expect(await drain(next)).toMatchObject({ exitCode: 0 });
+  expect(await drain(next)).toMatchObject({ exitCode: 0, noted: "" });
   serve("app", next);
   await passAnHour();
   await register(next, "--force --require-replay");

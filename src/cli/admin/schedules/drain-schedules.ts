@@ -77,6 +77,7 @@ async function findLeaving(run: CommandRun<DrainOptions>): Promise<readonly Sche
     additional_headers: readExtraHeaders(options.extraHeader),
     force: true,
     dry_run: true,
+    apply_rules: false,
   };
   const next = await client.call<RegisteredDeployment>("/deployments", { method: "POST", body });
   return own.filter(({ definition }) => !hasHandler(next.services, definition.call));

@@ -11,6 +11,7 @@ import {
   command,
   END,
   invoke,
+  KEPT,
   local,
   output,
   PIN,
@@ -150,5 +151,82 @@ describe("a later run of an id", () => {
     await partition.apply({ kind: "deliver", producer: 9, items: [{ sequence: 1, message }] });
 
     expect(await partition.status(id)).toBe("invoked");
+  });
+});
+
+describe("a rerun under the same key", () => {
+  const restart = {
+    kind: "restart-invocation",
+    ...operation,
+    newInvocationId: id,
+    from: 0,
+    pinChange: { kind: "keep" },
+    retention: KEPT,
+    deduplicationId: "request",
+  } as const;
+
+  /** Cancels and kills a workflow after these events, and runs it again a moment later. */
+  async function replace(partition: TestPartition, ...events: readonly AttemptEvent[]) {
+    await partition.apply(invoke(id, { target: workflowTarget() }));
+    const effects = await partition.attempt(id, PIN, ...events);
+    await partition.apply({ kind: "append-signal", ...operation, signal: 17, result });
+    await partition.apply({ kind: "cancel-invocation", ...operation });
+    await partition.apply({ kind: "kill-invocation", ...operation });
+    await partition.flush();
+    partition.nowMs++;
+    await partition.apply(restart);
+    await partition.attempt(id, PIN, run(1), run(2), suspend(1, 2));
+    return effects;
+  }
+
+  test("gets neither the signals of the old run nor its timer", async () => {
+    const partition = await TestPartition.open();
+    const sleep = command({ kind: "sleep", wakeUpTimeMs: partition.nowMs + 1, completionId: 1 });
+    const timers = effectsOf(await replace(partition, sleep), "set-timer").map((it) => it.timer);
+
+    await partition.apply({ kind: "fire-timers", timers });
+
+    expect(timers).toHaveLength(1);
+    await expectUntouched(partition);
+  });
+
+  test("is not completed by a child or a promise that the old run waited for", async () => {
+    const partition = await TestPartition.open();
+    const child = local("child");
+    await partition.apply(invoke(child, { target: workflowTarget("k", "shared") }));
+    await replace(
+      partition,
+      command({ kind: "get-promise", key: "p", completionId: 1 }),
+      command({ kind: "attach-invocation", targetId: child, completionId: 2 }),
+    );
+
+    const resolve = command({ kind: "complete-promise", key: "p", result, completionId: 1 });
+    await partition.attempt(child, PIN, resolve, output(), END);
+
+    await expectUntouched(partition);
+  });
+
+  test("keeps its result when that of the old run would expire", async () => {
+    const partition = await TestPartition.open();
+    const timeMs = partition.nowMs + KEPT.completionMs;
+    await replace(partition);
+    await partition.apply({ kind: "kill-invocation", ...operation });
+
+    const expiries = [{ kind: "completion", invocationId: id, timeMs }] as const;
+    await partition.apply({ kind: "purge-expired", expiries });
+
+    expect(await partition.status(id)).toBe("completed");
+  });
+
+  test("starts no third run, while it runs or for a retried request", async () => {
+    const partition = await TestPartition.open();
+    await replace(partition);
+    await partition.apply({ ...restart, deduplicationId: "another" });
+    await expectUntouched(partition);
+    await partition.apply({ kind: "kill-invocation", ...operation });
+
+    await partition.apply(restart);
+
+    expect(await partition.status(id)).toBe("completed");
   });
 });
