@@ -100,6 +100,13 @@ function refusedOutcome(
   const { invocationId } = request;
   const subject = `The invocation '${invocationId}'`;
   const isResume = request.kind === "resume-invocation";
+  if (reason.kind === "unsupported-restart" && "keepsKey" in request && request.keepsKey) {
+    return refused(
+      "RESTART_NOT_SUPPORTED",
+      `${subject} can run again under its key only if it has failed, and keeps no step that has ` +
+        "made a link or used the old service protocol. Rerun it from an earlier step",
+    );
+  }
   switch (reason.kind) {
     case "not-running":
       return refused("INVOCATION_CONFLICT", `${subject} is not running, cannot be paused`);

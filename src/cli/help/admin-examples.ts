@@ -146,6 +146,8 @@ stet schedules delete nightly
 stet schedules delete nightly --yes
 stet schedules apply schedules.toml --dry-run
 stet schedules apply schedules.toml --set shop
+stet schedules drain --deployment http://new:3001 --replaces http://app:3000
+stet schedules drain --deployment http://new:3001 --replaces dp_… --wait 1h
 stet events destinations set billing --url https://billing.example.com/hooks
 stet events destinations set orders --kafka main/orders
 stet events destinations list

@@ -235,7 +235,7 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRunBefore(status), "it never ran");
-  if (alwaysRetainsResult(turn, metadata)) {
+  if (alwaysRetainsResult(turn, id, metadata)) {
     keepUnstarted(turn, id, status, { result, isRefused: false });
     return;
   }
@@ -264,10 +264,15 @@ export function completeUnstarted(
 
 /**
  * Returns whether a call retains its result however it ends, even without a start. That holds for
- * the calls of a debounce, batch or singleton, once the cluster's format allows `waits`.
+ * the calls of a debounce, batch or singleton, once the cluster's format allows `waits`. It also
+ * holds for a rerun under the same id, which has the only copy of its input and steps.
  */
-export function alwaysRetainsResult(turn: Turn, { flow }: InvocationMetadata): boolean {
-  return flow?.group !== undefined && hasWaitsFeature(turn.state);
+export function alwaysRetainsResult(
+  turn: Turn,
+  id: InvocationId,
+  { flow, restartedFrom }: InvocationMetadata,
+): boolean {
+  return restartedFrom === id || (flow?.group !== undefined && hasWaitsFeature(turn.state));
 }
 
 /** Takes an invocation out of the queue or the timers in which it waits for its start. */

@@ -52,6 +52,10 @@ export function linkCallsOf(
   return state.journals.select(id, { from, filter: LINK_CALLS });
 }
 
+export function hasLinkCall(entries: readonly JournalEntry[]): boolean {
+  return entries.some((entry) => LINK_CALLS.keep(entry) !== undefined);
+}
+
 /** Records that a restricted token answers an awakeable. */
 export function noteRestrictedSignal(
   state: PartitionState,

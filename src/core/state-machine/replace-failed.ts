@@ -1,13 +1,14 @@
 /** Frees the id of a failed invocation for its rerun, within the record that starts the rerun. */
+import { ByteReader } from "#base/byte-reader";
 import {
   COMMAND_TYPES,
   type CompletedStatus,
   type InvocationId,
   isWorkflowRun,
   NOTIFICATION_TYPES,
+  resultCompletionIdOf,
   serviceInstanceKeyOf,
 } from "#core/model/index";
-import { decodeCommand } from "#core/service-protocol/index";
 import { clearWorkflowState, purgeResult } from "./completion.ts";
 import { entriesOfTypes } from "./journal-selection.ts";
 import { noteEarlyPurge } from "./lineage.ts";
@@ -15,6 +16,7 @@ import { readNotificationHead } from "./notification-head.ts";
 import type { NotificationKey } from "./partition-state.ts";
 import type { Turn } from "./turn.ts";
 
+const PROMISE_NAME_TAG = 0x0a;
 const COMPLETIONS_OF_PROMISES = entriesOfTypes(
   COMMAND_TYPES.completePromise,
   NOTIFICATION_TYPES.completePromise,
@@ -54,8 +56,7 @@ function promisesCompletedAfter({ state }: Turn, id: InvocationId, index: number
   const query = { from: index + 1, filter: COMPLETIONS_OF_PROMISES };
   for (const { type, body } of state.journals.select(id, query)) {
     if (type === COMMAND_TYPES.completePromise) {
-      const command = decodeCommand(type, body);
-      if (command?.kind === "complete-promise") names.set(command.completionId, command.key);
+      names.set(resultCompletionIdOf(body), promiseNameOf(body));
     } else {
       const { key, outcome } = readNotificationHead(body);
       // The command has failed if the promise had a result already.
@@ -63,4 +64,16 @@ function promisesCompletedAfter({ state }: Turn, id: InvocationId, index: number
     }
   }
   return [...names.values()];
+}
+
+/** Reads only the name, so that no form of the command's result can stop a replica. */
+function promiseNameOf(body: Uint8Array): string {
+  const reader = new ByteReader(body);
+  let name = "";
+  while (reader.hasMore) {
+    const tag = reader.readTag();
+    if (tag === PROMISE_NAME_TAG) name = reader.readString();
+    else reader.skip(tag);
+  }
+  return name;
 }

@@ -220,7 +220,8 @@ function earlierSeedsOf(call: OriginRow, origins: ReadonlyMap<string, OriginRow>
     const id = parseInvocationId(row.id);
     if (!id.ok) break;
     seeds.push(randomSeedOf(invocationIdToBytes(id.value), Date.parse(row.created_at)));
-    row = origins.get(row.restarted_from ?? "");
+    // A rerun under the same key has replaced its origin.
+    row = row.restarted_from === row.id ? undefined : origins.get(row.restarted_from ?? "");
   }
   return seeds;
 }

@@ -63,7 +63,8 @@ async function rerunWorkflow(partition: TestPartition): Promise<void> {
     id,
     PIN,
     command({ kind: "set-state", key: "status", value: bytes("1") }),
-    command({ kind: "complete-promise", key: "own", result: SUCCESS, completionId: 1 }),
+    // The fixture writes no name into this command's body.
+    command({ kind: "complete-promise", key: "", result: SUCCESS, completionId: 1 }),
   );
   await partition.apply({ kind: "kill-invocation", ...of });
   const how = { newInvocationId: id, from: 0, pinChange: KEEP, retention: KEPT };

@@ -50,6 +50,8 @@ export function rerunCommand(): Command {
     const keepsKey = run.options.keepKey === true || row.target_service_ty === "workflow";
     if (keepsKey) requireReplaceable(row);
     else if (row.idempotency_key !== undefined) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
+    if (keepsKey)
+      run.show("If the failed run has an onFailure that is retrying, it still follows.");
     const service =
       file === undefined ? undefined : await readService(run.client, names.target_service_name);
     const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);
@@ -98,7 +100,8 @@ function describe(options: RerunOptions): string {
 }
 
 function describeSteps({ step, result, fail }: RerunOptions): string {
-  if (step === undefined) return "All of its steps run again.";
+  if (step === undefined)
+    return "All of its steps run again. Random values, such as the keys of payments, are new.";
   return (result ?? fail) === undefined
     ? `Step "${step}" and those after it run again.`
     : `Step "${step}" gets what you gave, and those after it run again.`;

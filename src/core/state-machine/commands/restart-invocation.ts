@@ -16,6 +16,7 @@ import { journalWithInput, journalWithStepResult } from "../given-results.ts";
 import { admitOrJoinGroup, groupMetadataForRestart } from "../groups/member.ts";
 import { journalPositionAfter } from "../journal-draft.ts";
 import { completionIdOf, missingCompletionIds, selectJournalPrefix } from "../journal-prefix.ts";
+import { hasLinkCall } from "../linked.ts";
 import { reply } from "../messages.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import { removeForRerun } from "../replace-failed.ts";
@@ -74,6 +75,10 @@ function restartCompleted(
   if (entries === undefined) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   const prefix = cutJournal(entries, from);
   if (prefix === undefined) return { kind: "refused", reason: { kind: "incomplete-prefix" } };
+  // The old run's links are dead, and nothing has guarded their promises since it ended.
+  if (keepsKey && hasLinkCall(prefix)) {
+    return { kind: "refused", reason: { kind: "unsupported-restart" } };
+  }
   // A restart without steps takes the order that its handler declares then.
   const kept = from === 0 && pin?.libraryOrder ? { ...pin, libraryOrder: undefined } : pin;
   const newPin = pinAfterChange(kept, pinChange);

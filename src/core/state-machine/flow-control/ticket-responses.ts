@@ -197,7 +197,7 @@ function takeRefusal(turn: Turn, found: Found, refusal: TicketMessageOf<"refuse-
   // waiting. In data format 5, workflow runs are exempt from this rule.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
   const isKept = !isHeard && (hasWaitsFeature(turn.state) || !isWorkflowRun(target));
-  if (isKept || alwaysRetainsResult(turn, status.metadata)) {
+  if (isKept || alwaysRetainsResult(turn, id, status.metadata)) {
     completeRefused(turn, id, status, result);
     return;
   }

@@ -7,6 +7,7 @@ import {
   END,
   invoke,
   KEPT,
+  linkCall,
   local,
   objectTarget,
   output,
@@ -176,6 +177,37 @@ describe("restart as new", () => {
     expect(await partition.status(id)).toBe(status);
     await assertPartitionInvariants(partition);
   });
+
+  test("under the same id keeps no step that has made a link", async () => {
+    const partition = await TestPartition.open();
+    await partition.apply(invoke(id, { target: workflowTarget() }));
+    await partition.attempt(id, PIN, run(1), runResult(1), linkCall(2, {}));
+    await partition.apply({ kind: "kill-invocation", invocationId: id, requestId: undefined });
+    const rerun = async (from: number) =>
+      repliesOf(await partition.apply({ ...restart, newInvocationId: id, from }));
+
+    expect(await rerun(3)).toEqual([{ kind: "refused", reason: { kind: "unsupported-restart" } }]);
+    expect(await rerun(2)).toEqual([{ kind: "restarted", newInvocationId: id }]);
+  });
+
+  test.each(["cancel-invocation", "kill-invocation"] as const)(
+    "under the same id keeps its steps after %s in a queue",
+    async (kind) => {
+      const partition = await TestPartition.open();
+      await partition.apply(invoke(id, { target: objectTarget(), idempotencyKey: "key" }));
+      await partition.attempt(id, PIN, run(1), runResult(1));
+      const journal = await partition.journal(id);
+      await partition.apply({ kind: "kill-invocation", invocationId: id, requestId: undefined });
+      await partition.apply(invoke(local("owner"), { target: objectTarget() }));
+      await partition.apply({ ...restart, newInvocationId: id, from: 2 });
+
+      await partition.apply({ kind, invocationId: id, requestId: undefined });
+
+      expect(await partition.status(id)).toBe("completed");
+      expect(await partition.journal(id)).toEqual(journal);
+      await assertPartitionInvariants(partition);
+    },
+  );
 
   test("under the same id needs format 8", () => {
     const request = { ...restart, from: 0, deployment: restart.pinChange, keepsKey: true };
