@@ -2,7 +2,7 @@
 
 /** The sentence that goes with each restart under a new id. */
 export const OLD_RESULT_NOTICE =
-  "An idempotency key goes on giving the old result. For a failed call, " +
+  "An idempotency key keeps giving the old result. For a failed call, " +
   '"stet invocations rerun ID --keep-key" gives the key the new one instead';
 
 export interface EndedCall {

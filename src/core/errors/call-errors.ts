@@ -143,6 +143,6 @@ export const CALL_ERRORS = defineErrors({
     status: 422,
     meaning: "Invocations of this kind cannot be restarted",
     advice:
-      'Use "stet invocations rerun" for a failed workflow. Otherwise call the handler with a new key',
+      'Use "stet invocations rerun" for a failed workflow. Otherwise call it with a new key',
   },
 });

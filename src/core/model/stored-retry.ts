@@ -35,6 +35,8 @@ export interface StoredRetry {
   readonly failuresSinceEntry: number;
   /** Those of them that ended without the SDK's word while a step ran. */
   readonly lostCount?: number | undefined;
+  /** Those of them whose delay the handler has chosen. The libraries bound these. */
+  readonly ownFailures?: number | undefined;
   /** True once a missed ping has ended an attempt. Later attempts outlast missed pings. */
   readonly isPatient?: boolean | undefined;
   readonly suspicion?: Suspicion | undefined;

@@ -201,6 +201,8 @@ const FIRST_FORMATS = {
   compression: 7,
   /** A restart may have the id of the failed invocation, which it then replaces. */
   "reruns-under-key": 8,
+  /** A stored retry counts the failures whose delay the handler has chosen. */
+  "own-failures": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

@@ -141,6 +141,7 @@ export const storedRetryCodec = message<StoredRetry>({
   isPatient: optional(20, bool),
   watchedUntilMs: optional(21, uint),
   awaitsSuccess: optional(22, bool),
+  ownFailures: optional(23, uint),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({

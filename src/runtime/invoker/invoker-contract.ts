@@ -163,6 +163,8 @@ export interface InvokerHost {
   concurrencyOf?(path: string): number | undefined;
   /** Whether the format lets retries wait in the store. Otherwise the invoker keeps them all. */
   storesRetries?(): boolean;
+  /** Whether the format keeps a retry's `ownFailures`. */
+  storesOwnFailures?(): boolean;
   /**
    * Confirms that this node still leads, or rejects. Returns undefined if no other node could lead.
    */

@@ -3,9 +3,10 @@
  * and the limit of each handler that has none. Calls do not store it, so it needs no format.
  */
 import { nameToLimitComponent, parseConcurrency } from "#core/model/flow/flow-metadata";
+import type { InvocationTarget } from "#core/model/index";
 import type { ServiceRevision } from "./latest-services.ts";
 import type { StoredService } from "./schema-document.ts";
-import type { AppBound, ResolvedHandler } from "./types.ts";
+import type { AppBound } from "./types.ts";
 
 export const APP_CONCURRENCY_METADATA = "stet.app-concurrency";
 
@@ -36,9 +37,15 @@ export function findAppBounds(
   return bounds;
 }
 
-/** Pages read objects and signal workflows through shared handlers, so those never wait. */
-export function countsForApp(handler: Pick<ResolvedHandler, "serviceType" | "handlerType">) {
-  return handler.serviceType === "service" || handler.handlerType !== "shared";
+/**
+ * Pages read objects and signal workflows through shared handlers, so those never wait. A
+ * workflow's `onFailure` is shared too, but no page waits for it.
+ */
+export function countsForApp(
+  target: Pick<InvocationTarget, "serviceType" | "handlerType" | "handler">,
+) {
+  const isShared = target.serviceType !== "service" && target.handlerType === "shared";
+  return !isShared || /_on(?:Failure|_failure)$/.test(target.handler);
 }
 
 /** Returns a sentence for each invalid or misplaced `stet.app-concurrency` in a service. */

@@ -138,8 +138,8 @@ function appLimitOf(
   bounds: ReadonlyMap<string, AppBound>,
 ): HandlerFlow["limit"] {
   const bound = bounds.get(name);
-  if (bound === undefined || !countsForApp({ serviceType: type, handlerType: handler.type }))
-    return;
+  const target = { serviceType: type, handlerType: handler.type, handler: handler.name };
+  if (bound === undefined || !countsForApp(target)) return;
   return [[bound.pattern], [nameToLimitComponent(`${name}.${handler.name}`)]];
 }
 

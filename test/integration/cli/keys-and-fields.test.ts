@@ -153,7 +153,7 @@ describe("an idempotency key", () => {
 
     const { noted } = await stet(`invocations ${verb} ${id} --quiet`);
 
-    expect(noted).toContain("goes on giving the old result");
+    expect(noted).toContain("keeps giving the old result");
     expect((await invoice(verb)).status).toBe(500);
   });
 

@@ -198,6 +198,7 @@ function noteEntry(progress: Progress): void {
     cause: undefined,
     skipped: undefined,
     suspicion: undefined,
+    ownFailures: undefined,
     isQueued: false,
   };
   progress.retry = { ...progress.retry, failuresSinceEntry: 0, lostCount: undefined, ...over };

@@ -9,7 +9,6 @@ import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.
 import type { InvokerOptions } from "../invoker-options.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
 import type { FailedAttempt } from "../retries/examine-failure.ts";
-import { countOwnFailures } from "../retries/stored-retry.ts";
 import type { TransportRequest } from "../transport/transport.ts";
 import {
   type AttemptPlan,
@@ -198,7 +197,7 @@ export class AttemptStarter {
       target: input.target,
       traceParent: active.traceParent,
       number: active.attemptCount,
-      failedCount: countOwnFailures(active.retry),
+      failedCount: active.host.storesOwnFailures?.() ? (active.retry.ownFailures ?? 0) : undefined,
       lostCount: active.retry.lostCount ?? 0,
       isPatient: active.retry.isPatient ?? false,
       refusedPermits: active.limits?.grant?.refusedPermits,

@@ -45,7 +45,8 @@ export interface AttemptRequestInfo {
   readonly traceParent: string | undefined;
   /** The attempt's number, from 1 on. */
   readonly number: number;
-  readonly failedCount?: number;
+  /** Without it, the libraries count all attempts. */
+  readonly failedCount?: number | undefined;
   readonly lostCount?: number;
   readonly isPatient?: boolean;
   readonly refusedPermits?: RefusedPermits | undefined;
@@ -78,7 +79,8 @@ export class AttemptRequestBuilder {
     if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
     if (info.number > 1 && !info.deployment.isBuiltIn) {
       headers.push([ATTEMPT_HEADER, `${info.number}`]);
-      headers.push([FAILED_ATTEMPTS_HEADER, `${info.failedCount ?? 0}`]);
+      if (info.failedCount !== undefined)
+        headers.push([FAILED_ATTEMPTS_HEADER, `${info.failedCount}`]);
     }
     if (info.lostCount) headers.push([LOST_ATTEMPTS_HEADER, `${info.lostCount}`]);
     if (info.refusedPermits)

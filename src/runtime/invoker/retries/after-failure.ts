@@ -75,6 +75,7 @@ function uncounted({ retry, failed, verdict }: FailureFacts): Retry {
     ...retry,
     cause: failed.cause,
     failuresSinceEntry: hasProgress ? 0 : retry.failuresSinceEntry,
+    ownFailures: hasProgress ? undefined : retry.ownFailures,
     lostCount: lostCount || undefined,
     isPatient: retry.isPatient || failed.hasMissedPing || undefined,
     suspicion: hasProgress || origin === "handler" ? undefined : retry.suspicion,
@@ -92,7 +93,9 @@ function applyPolicy(free: Retry, facts: FailureFacts): Decision {
   const delayMsMin = verdict.delayMs ?? 0;
   if (failed.retryDelayMs !== undefined) {
     const requestedMs = Math.max(failed.retryDelayMs, delayMsMin);
-    return retryIn(requestedMs, { ...free, failuresSinceEntry }, facts);
+    const ownFailures =
+      failed.origin === "handler" ? (free.ownFailures ?? 0) + 1 : free.ownFailures;
+    return retryIn(requestedMs, { ...free, failuresSinceEntry, ownFailures }, facts);
   }
   const budgetUsed = free.budgetUsed + countSkipped(facts) + 1;
   const loss = findLoss(free.suspicion, failed, deployment, nowMs);

@@ -1,4 +1,4 @@
-import type { InvocationStatus, StoredRetry } from "#core/model/index";
+import type { InvocationStatus } from "#core/model/index";
 import type { InvocationAttemptStatus } from "../invoker-contract.ts";
 
 /** Returns the invoker's status, or that of the stored retry if no invoker has the invocation. */
@@ -22,13 +22,4 @@ export function attemptStatusOf(
     failingSinceMs: retry.failingSinceMs,
     isStored: true,
   };
-}
-
-/**
- * Counts the failures since the journal's last entry whose delay the handler has chosen. Unlike
- * those of an outage or a crash, they use none of the policy's attempts, which is how the stored
- * counts tell them apart. The other free failures of `after-failure.ts` may count too.
- */
-export function countOwnFailures({ attemptCount, budgetUsed, failuresSinceEntry }: StoredRetry) {
-  return Math.max(0, Math.min(attemptCount - budgetUsed, failuresSinceEntry));
 }

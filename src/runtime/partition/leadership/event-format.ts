@@ -15,7 +15,8 @@ export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {
-  const retried = formatAllows(format, "stored-retries") ? reported : reported.map(withoutRetry);
+  const counted = formatAllows(format, "own-failures") ? reported : reported.map(withoutCount);
+  const retried = formatAllows(format, "stored-retries") ? counted : counted.map(withoutRetry);
   const traced = formatAllows(format, "trace-contexts") ? retried : retried.map(withoutTrace);
   const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);
   const events = formatAllows(format, "waits") ? sided : sided.map(withoutRejection);
@@ -45,4 +46,9 @@ function withoutSide(event: AttemptEvent): AttemptEvent {
 function withoutRejection(event: AttemptEvent): AttemptEvent {
   if (event.kind !== "run-completion" || event.rejection === undefined) return event;
   return { ...event, rejection: undefined };
+}
+
+function withoutCount(event: AttemptEvent): AttemptEvent {
+  if (event.kind !== "fail-attempt" || event.retry?.ownFailures === undefined) return event;
+  return { ...event, retry: { ...event.retry, ownFailures: undefined } };
 }

@@ -402,6 +402,10 @@ export class PartitionLeader implements InvokerHost {
     return formatAllows(this.#options.services.format(), "stored-retries");
   }
 
+  storesOwnFailures(): boolean {
+    return formatAllows(this.#options.services.format(), "own-failures");
+  }
+
   findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {
     return findHoldersToSuspend(this.#options, ids).catch((error: unknown) => {
       // If the query fails, suspend no handler early. Idle handlers still suspend after their

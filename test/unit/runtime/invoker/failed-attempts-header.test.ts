@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
+import { stub } from "../../stub.ts";
 import { FakeNode, type FakeStream } from "./fake-node.ts";
 import { error, run } from "./messages.ts";
 
@@ -21,7 +23,7 @@ test.each<[(keyof typeof ENDINGS)[], string]>([
   [["throws", "refused", "proxy", "throws"], "2"],
   [["throws", "throws", "advances"], "1"],
 ])("after the attempts %j, stet-failed-attempts is %s", (endings, count) => {
-  const node = new FakeNode();
+  const node = Object.assign(new FakeNode(), { storesOwnFailures: () => true });
   const id = node.invoke();
 
   for (const ending of endings) {
@@ -32,4 +34,15 @@ test.each<[(keyof typeof ENDINGS)[], string]>([
 
   expect(node.streams).toHaveLength(endings.length + 1);
   expect(node.stream.request.headers).toContainEqual(["stet-failed-attempts", count]);
+});
+
+test.each([
+  [7, undefined],
+  [8, 2],
+])("format %i stores the count as %s", (format, ownFailures) => {
+  const event = { kind: "fail-attempt", retry: { attemptCount: 3, ownFailures: 2 } } as const;
+
+  expect(adaptEventsToFormat([stub(event)], format)).toMatchObject([
+    { retry: { attemptCount: 3, ownFailures } },
+  ]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
-import { findAppBoundProblems, findAppBounds } from "#runtime/schema/app-bound";
+import { countsForApp, findAppBoundProblems, findAppBounds } from "#runtime/schema/app-bound";
 import type { ServiceRevision } from "#runtime/schema/latest-services";
 import { findLimitScopes } from "#runtime/schema/limit-scopes";
 import { stub } from "../../stub.ts";
@@ -41,4 +41,12 @@ test.each([
   expect(findAppBoundProblems(stub({ name: "Mail", metadata: bound(general), handlers }))).toEqual(
     problems.map((text) => expect.stringContaining(text)),
   );
+});
+
+test.each([
+  ["status", false],
+  ["run_onFailure", true],
+  ["run_on_failure", true],
+])("a workflow's shared handler %s counts for its app: %s", (handler, counts) => {
+  expect(countsForApp({ serviceType: "workflow", handlerType: "shared", handler })).toBe(counts);
 });

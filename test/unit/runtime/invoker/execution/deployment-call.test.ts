@@ -14,9 +14,10 @@ const KEEP_ALIVE = "stet-keep-alive: 1";
 test.each<[Some<AttemptRequestInfo>, string[]]>([
   [{ number: 1, lostCount: 0 }, [HEARTBEAT, KEEP_ALIVE]],
   [
-    { number: 2, lostCount: 1 },
+    { number: 2, failedCount: 0, lostCount: 1 },
     [HEARTBEAT, KEEP_ALIVE, "stet-attempt: 2", "stet-failed-attempts: 0", "stet-lost-attempts: 1"],
   ],
+  [{ number: 2 }, [HEARTBEAT, KEEP_ALIVE, "stet-attempt: 2"]],
   [{ number: 2, deployment: { isBuiltIn: true } }, []],
   [
     { deployment: { additionalHeaders: [["stet-heartbeat", new Secret("own")]] } },

@@ -201,6 +201,18 @@ table("anything else", [
     { budgetUsed: 3, failuresSinceEntry: 3, dueAtMs: NOW_MS + 2_000 },
   ],
   [[{ failed: { origin: "start" } }], "retry", 2_000, { budgetUsed: 3, failuresSinceEntry: 2 }],
+  [
+    [{ retry: { ownFailures: 1, budgetUsed: 31 }, failed: { retryDelayMs: 900 } }],
+    "retry",
+    900,
+    { ownFailures: 2 },
+  ],
+  [
+    [{ retry: { ownFailures: 1 }, failed: { origin: "path", retryDelayMs: 900 } }],
+    "retry",
+    900,
+    { ownFailures: 1 },
+  ],
   [[{ retry: { lostCount: 2 }, failed: { hasLostStep: true } }], "retry", 2_000, { lostCount: 3 }],
   [
     [{ retry: { lostCount: 2 }, failed: { hasProgress: true } }],

@@ -24,6 +24,7 @@ const RETRY: StoredRetry = {
 const FULL = stub<StoredRetry>({
   ...RETRY,
   lostCount: 2,
+  ownFailures: 1,
   isPatient: true,
   suspicion: { losses: 1 },
   skipped: { count: 6 },
