@@ -119,7 +119,7 @@ function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {
   return { ...options, ...(input && { input }), description, metadata };
 }
 
-/** The handler of `onFailure` keeps the SDK's options of its job, such as the serde of the state. */
+/** The handler of `onFailure` keeps the SDK's options of its job, such as the state's serde. */
 function optionsAfter({ options }: AnyOptions): object {
   const { json: input, empty: output } = restate.serde;
   return { ...options, input, output, ingressPrivate: true, metadata: { [ORDER_METADATA]: ORDER } };

@@ -1,4 +1,4 @@
-/** Sleeps and sends that take a time. A replay compares neither's time, so it may read the clock. */
+/** Sleeps and sends with a time. A replay compares no times, so they may read the clock. */
 import { type ClientSendOptions, type Duration, rpc } from "@restatedev/restate-sdk/fetch";
 import { delayOf, durationMs, isTime, msUntil } from "#libraries/client/duration";
 
