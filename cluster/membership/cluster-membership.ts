@@ -72,10 +72,13 @@ export class ClusterMembership implements Membership {
 
   /**
    * Applies the node list from the metadata. Nodes that are missing from it are no longer members.
+   *
+   * @param burntIds the former members. A new node may have met one that none of its lists has.
    */
-  update(records: readonly NodeRecord[]): void {
+  update(records: readonly NodeRecord[], burntIds: readonly number[] = []): void {
     const { identity, peers } = this.#options;
-    for (const { nodeId } of this.#records) {
+    const former = peers.peers().filter(({ nodeId }) => burntIds.includes(nodeId));
+    for (const { nodeId } of [...this.#records, ...former]) {
       if (nodeId === identity.nodeId || records.some((record) => record.nodeId === nodeId))
         continue;
       peers.removePeer(nodeId);

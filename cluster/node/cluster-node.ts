@@ -391,7 +391,7 @@ export class ClusterNode implements Cluster {
     if (burntIds.includes(this.#nodeId)) options.onFatal(removed(this.#nodeId));
     if (format > FORMAT_VERSION) options.onFatal(outdated(format));
     else directory.raiseFormat(format);
-    this.membership.update(nodes);
+    this.membership.update(nodes, burntIds);
     const own = nodes.find(({ nodeId }) => nodeId === this.#nodeId);
     if (own === undefined || own.storageState === "gone" || this.#isSettling) return;
     // Register again if this node's record is out of date: a node of an earlier version drops
