@@ -142,7 +142,6 @@ export const CALL_ERRORS = defineErrors({
   RESTART_NOT_SUPPORTED: {
     status: 422,
     meaning: "Invocations of this kind cannot be restarted",
-    advice:
-      'Use "stet invocations rerun" for a failed workflow. Otherwise call it with a new key',
+    advice: 'Use "stet invocations rerun" for a failed workflow. Otherwise call it with a new key',
   },
 });
