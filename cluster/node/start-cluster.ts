@@ -34,7 +34,8 @@ const FATAL_REFUSALS = new Set(["STALE_GENERATION", "NODE_REMOVED"]);
  * @throws ClusterError `DATA_DIRECTORY_LOCKED`, `DATA_DIRECTORY_MISMATCH`, `LOG_CORRUPTED`,
  *   `NODE_NAME_TAKEN`, `NODE_ID_TAKEN`, `CLUSTER_MISMATCH`, `INITIALIZATION_TIMED_OUT`
  */
-export async function startCluster(options: ClusterOptions): Promise<Cluster> {
+export async function startCluster(given: ClusterOptions): Promise<Cluster> {
+  const options = withFirstFatalOnly(given);
   const files = options.platform?.files ?? openDirectoryFiles(options.dataDirectory);
   const directory = DataDirectory.open(files, options, options.random);
   const cleanup: (() => Promise<void> | void)[] = [() => directory.close()];
@@ -176,4 +177,15 @@ async function openEngine(
 
 function notProvisioned({ nodeName }: ClusterOptions): ClusterError {
   return new ClusterError("NOT_PROVISIONED", `Node "${nodeName}" belongs to no cluster yet`);
+}
+
+/** A node can learn of its end several times, as when each of its peers refuses it. */
+function withFirstFatalOnly(options: ClusterOptions): ClusterOptions {
+  let hasEnded = false;
+  const onFatal = (error: Error): void => {
+    if (hasEnded) return;
+    hasEnded = true;
+    options.onFatal(error);
+  };
+  return { ...options, onFatal };
 }

@@ -119,7 +119,6 @@ test("a machine alone has one voter, single copies, and can do with fewer nodes"
   await first.ask("nodes.setWorkerState", { nodeId, workerState: "draining" });
   await retried(() => first.ask("nodes.remove", { nodeId }), "NODE_IN_USE");
   await until(() => third.failures.length > 0);
-  // A process ends at the first report, but this node runs on, and each peer may refuse it.
-  for (const failure of third.failures) expect(failure).toMatchObject({ code: "NODE_REMOVED" });
+  expect(third.failures).toMatchObject([{ code: "NODE_REMOVED" }]);
   for (let p = 0; p < 4; p++) await harness.replicated(p, ["kept"]);
 });
