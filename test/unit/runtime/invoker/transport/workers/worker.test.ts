@@ -96,6 +96,15 @@ test("a worker that keeps failing is tried ever more rarely, also under a light 
   expect(run(fleet, 15_000, 600)[0]).toBeGreaterThan(6);
 });
 
+test("a node with few calls, as one of many is, finds a sick worker with two of them", () => {
+  const fleet = [0, 1, 2].map(() => start({ callMs: 2_000 }));
+  run(fleet, 20_000, 1_500);
+  (fleet[0] as Process).failsEvery = 1;
+
+  expect(run(fleet, 9_000, 1_500)[0]).toBe(2);
+  expect(run(fleet, 15_000, 1_500)[0]).toBe(0);
+});
+
 test.each([1, 2, 20])("all keep half of their share if one in %i calls fails", (failsEvery) => {
   const fleet = [0, 1, 2, 3].map(() => start({ failsEvery }));
 
@@ -154,6 +163,7 @@ test.each([
   ["sf", 0.5, true],
   ["ssf", 1 / 3, true],
   ["ssssf", 0.25, false],
+  ["ssssff", 0.8125, true],
   ["fs", 0.5, true],
   ["wfw", 0.5, true],
   ["fwb", 1, true],
