@@ -21,7 +21,7 @@ import { ServiceMetadataNotices } from "./health/call-notices.ts";
 import { createLimitRefusalRecorder } from "./metrics/limit-metrics.ts";
 import { instrumentMetadataStore, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
 import type { NodeOptionsWithCaches } from "./options.ts";
-import { watchSilence } from "./peer-silence.ts";
+import { watchMachineSilence } from "./peer-silence.ts";
 import { schemaDefaults } from "./settings.ts";
 
 /** The dependencies of the partitions on the rest of the node. */
@@ -298,7 +298,7 @@ export class NodePartitions {
           started.table.find(partitionId)?.replicas.map(({ nodeId }) => nodeId) ?? [],
         leavingNodesOf: (partitionId) =>
           started.table.find(partitionId)?.leaving?.map(({ nodeId }) => nodeId) ?? [],
-        silentMsOf: watchSilence(started.transport, world.clock),
+        silentMsOf: watchMachineSilence(started, world.clock),
         load: () => ({
           own: world.cluster.busyShare?.() ?? 0,
           others: this.#busySharesOfOthers(),

@@ -54,8 +54,8 @@ export interface PartitionPeers {
   /** Returns the further nodes whose replica of a partition is moving away. */
   leavingNodesOf?(partitionId: number): readonly number[];
   /**
-   * Returns for how long a node has counted as silent: 0 while it is alive, and infinity if its
-   * process is gone. Without this function, that is assumed of any node that does not answer.
+   * Returns for how long a silent node's machine has not been heard: 0 while the node is alive, and
+   * infinity if its process is gone. Without this function, any node that does not answer is gone.
    */
   silentMsOf?(nodeId: number): number;
   load?(): NodeLoads;
