@@ -38,7 +38,7 @@ import { payloadBytesOf } from "./command-kinds.ts";
 import { callFlowCodec } from "./flow-codec.ts";
 import { formatAllows, NEWEST_FORMAT } from "./formats.ts";
 import { importBatchFields } from "./import-codec.ts";
-import { journalCommandCodec } from "./journal-command.ts";
+import { journalCommandCodec, resolvedCallCodec } from "./journal-command.ts";
 import {
   COMPACT_VALUE_BYTES_MIN,
   type CompactCommandEvent,
@@ -119,7 +119,7 @@ const storedEventCodec = union<AttemptEvent | CompactCommandEvent>({
   started: variant(10, { upTo: field(1, uint) }),
   "ask-limits": variant(11, { number: field(1, uint) }),
   pause: variant(7, { cause: optional(1, attemptFailureCodec), isAskedFor: optional(2, bool) }),
-  fail: variant(8, { failure: field(1, failureCodec), notesCancel: optional(2, bool) }),
+  fail: variant(8, { failure: field(1, failureCodec), notesCancel: optional(2, bool), onFailure: optional(3, resolvedCallCodec) }),
 });
 
 const attemptEventCodec: Codec<AttemptEvent> = {

@@ -201,7 +201,7 @@ const FIRST_FORMATS = {
   compression: 7,
   /** A restart may have the id of the failed invocation, which it then replaces. */
   "reruns-under-key": 8,
-  /** A stored retry counts the failures whose delay the handler has chosen. */
+  /** A stored retry counts the failures whose delay the handler chose. A failure can start a call. */
   "own-failures": 8,
 } as const satisfies Record<string, number>;
 

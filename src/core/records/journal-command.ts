@@ -28,7 +28,7 @@ import {
 } from "./model-codec.ts";
 import { builtInRequestCodec } from "./stream-codec.ts";
 
-const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
+export const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
   calleeId: field(1, invocationIdCodec),
   target: field(2, targetCodec),
   headers: repeated(3, headerCodec),

@@ -12,18 +12,17 @@ import {
   TerminalError,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
-import { systemScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import { withCauses } from "./causes.ts";
 import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
+import { callHook, noteStart } from "./on-error.ts";
+import { endJob, endsJobs, sendFailure } from "./on-failure.ts";
 import { Rounds } from "./rounds.ts";
 import { isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
 
-const REPORT_MS_MAX = 5_000;
-
 export interface JobSettings extends JobOptions {
-  /** Starts `onFailure`. It must not wait, so that its send leaves with the call's result. */
-  readonly sendFailure?: ((context: Context, error: TerminalError) => void) | undefined;
+  /** The name of the handler that runs `onFailure`. */
+  readonly failureHandler?: string | undefined;
 }
 
 export class Job {
@@ -50,19 +49,25 @@ export class Job {
 
   async host<T>(handler: () => Promise<T>): Promise<T> {
     const { loop } = this.rounds;
-    const { onError, sendFailure } = this.settings;
-    let isBounded = false;
+    const { retry, onError, failureHandler } = this.settings;
+    const context = this.#context;
+    if (onError !== undefined) noteStart(context.request());
+    const endsAtOnce = (retry ?? failureHandler) !== undefined && endsJobs(context);
+    let isReplaying = true;
     try {
       return await this.rounds.host(handler, (error) => {
-        // In a replay, a result would contradict the rest of the journal.
-        isBounded = !loop.isReplaying;
-        return this.#isFinal(error, isBounded);
+        isReplaying = loop.isReplaying;
+        return this.#isFinal(error, !isReplaying);
       });
     } catch (error) {
-      if (onError ?? sendFailure) loop.end();
-      const thrown = await this.#fail(error, undefined, isBounded);
-      const terminal = terminalOf(this.#context, thrown);
-      if (terminal && this.rounds.cancellations === 0) sendFailure?.(this.#context, terminal);
+      if (endsAtOnce || (onError ?? failureHandler)) loop.end();
+      // In a replay, a result would contradict the rest of the journal.
+      const thrown = await this.#fail(error, undefined, endsAtOnce || !isReplaying);
+      const terminal = terminalOf(context, thrown);
+      if (terminal === undefined || loop.hasFault) throw thrown;
+      const onFailure = this.rounds.cancellations === 0 ? failureHandler : undefined;
+      if (endsAtOnce) endJob(context, onFailure);
+      else if (onFailure !== undefined) sendFailure(context, onFailure, terminal);
       throw thrown;
     }
   }
@@ -99,14 +104,7 @@ export class Job {
     const { onError } = this.settings;
     if (onError === undefined || this.reported.has(error)) return;
     if (isStopped(this.#context, error, info.step)) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = systemScheduler.after(REPORT_MS_MAX, resolve);
-    try {
-      await Promise.race([onError(error, { ...this.#names, ...info }), promise]);
-    } catch (problem) {
-      this.rounds.loop.log("onError has failed", problem);
-    }
-    timer.cancel();
+    await callHook(() => onError(error, { ...this.#names, ...info }), this.#context.request());
   }
 
   get #names() {

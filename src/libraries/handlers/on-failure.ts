@@ -1,11 +1,12 @@
 /**
- * `onFailure` runs as a call of its own, which the failed job sends. In the job's own call, each of
+ * `onFailure` runs as a call of its own, which starts when the job ends. In the job's own call, each of
  * its steps would replay the job, and so repeat all that the job does outside steps.
  */
 import { Buffer } from "node:buffer";
 import type { Context, Serde, TerminalError } from "@restatedev/restate-sdk/fetch";
+import { JOB_FAILURE_MARK, type JobFailure } from "#core/model/job-failure";
 import { JSON_SERDE } from "#libraries/client/json-serde";
-import { codecsOf } from "./sdk-internals.ts";
+import { codecsOf, failByError } from "./sdk-internals.ts";
 
 /** The terminal error with which a job has ended. */
 export interface Failure {
@@ -33,21 +34,45 @@ export interface FailedJob {
 
 export const FAILURE_SUFFIX = "_onFailure";
 
-export function sendFailure(context: Context, { message, code }: TerminalError): void {
-  const { id, target, scope, body } = context.request();
-  const bytes = Buffer.from(body);
-  const input = bytes.toString();
-  const kept = bytes.equals(Buffer.from(input))
-    ? { input }
-    : { inputBase64: bytes.toString("base64") };
+/** Tells whether Stet takes a `JobFailure`. It does not until the upgrade from 0.6.0 is finished. */
+export function endsJobs(context: Context): boolean {
+  return context.request().attemptHeaders.has("stet-failed-attempts");
+}
+
+/** Lets the handler's terminal error end the job and start `onFailure` at once, also in a replay. */
+export function endJob(context: Context, onFailure: string | undefined): void {
+  failByError(context, (failure) => {
+    const job = onFailure && JSON_SERDE.serialize(failedJobOf(context, failure));
+    const input = Buffer.from(job ? codecsOf(context).journalValueCodec.encode(job) : []);
+    const metadata = failure.metadata.map(({ key, value }) => [key, value] as const);
+    const head: JobFailure = { code: failure.code, metadata, onFailure, isBase64: !isUtf8(input) };
+    const text = input.toString(head.isBase64 ? "base64" : "utf8");
+    return `${JOB_FAILURE_MARK}${JSON.stringify(head)}\n${text}`;
+  });
+}
+
+/** Starts `onFailure` if Stet cannot. It does not wait, so the send leaves with the result. */
+export function sendFailure(context: Context, onFailure: string, error: TerminalError): void {
+  const { target, scope } = context.request();
   context.genericSend<FailedJob>({
     service: target.service,
-    method: target.handler + FAILURE_SUFFIX,
+    method: onFailure,
     key: target.key ?? "",
     ...(scope !== undefined && { scope }),
-    parameter: { ...kept, failure: { message, code, invocationId: id } },
+    parameter: failedJobOf(context, error),
     inputSerde: JSON_SERDE,
   });
+}
+
+function failedJobOf(context: Context, { message, code }: Omit<Failure, "invocationId">): FailedJob {
+  const { id, body } = context.request();
+  const bytes = Buffer.from(body);
+  const kept = isUtf8(bytes) ? { input: bytes.toString() } : { inputBase64: bytes.toString("base64") };
+  return { ...kept, failure: { message, code, invocationId: id } };
+}
+
+function isUtf8(bytes: Buffer): boolean {
+  return bytes.equals(Buffer.from(bytes.toString()));
 }
 
 /** Reads the input as the SDK has read it for the job, so a schema's defaults apply again. */

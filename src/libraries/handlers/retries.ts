@@ -7,6 +7,8 @@ import {
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
+import { shortenText } from "#core/model/encoding/shorten-text";
+import { STACK_KEY } from "#core/model/job-failure";
 import { type Operation, wait } from "#libraries/client/operation";
 import type { RunStep, Serde, StepRetries } from "#libraries/client/stream-types";
 import { withCauses } from "./causes.ts";
@@ -32,6 +34,7 @@ const OUTAGE_MS = 24_000;
 const RETRY_KEY = "stet-retry";
 /** The metadata of a run that has given up without starting its action. */
 const UNSTARTED_KEY = "stet-unstarted";
+const STACK_CHARACTERS_MAX = 8_000;
 
 /** What the runs of a step have come to after a failure. */
 interface Progress {
@@ -77,6 +80,8 @@ export function runnerOf(runner: Runner): RunStep {
         return yield* wait(context.run(name, once, options));
       } catch (failure) {
         if (!(failure instanceof TerminalError)) throw failure;
+        // The stack is for the console. The job's caller must not get it with the error.
+        Reflect.deleteProperty(failure.metadata ?? {}, STACK_KEY);
         const refusal = limitErrorOfRecord(context, failure);
         const error = refusal ?? errorOfRecord(failure);
         // No final report precedes a limit's refusal, a timeout, or an end that the SDK decides.
@@ -151,7 +156,7 @@ interface Step<T> {
   readonly lost: number;
 }
 
-/** Runs the action once. Its last failure stays as it is, since the SDK makes that terminal. */
+/** Runs the action once. The SDK makes its last failure terminal. */
 async function recordFailure<T>(
   runner: Runner,
   { name, action, policy, lost }: Step<T>,
@@ -185,11 +190,22 @@ async function recordFailure<T>(
     const message = isSorted
       ? error.messageFor(payerOf(runner), before.refusals > 0)
       : errorMessage(withCauses(error));
-    if (after === undefined) throw isSorted ? recordOf(error, message) : error;
+    const stack = isSorted ? undefined : stackOf(runner, error);
+    if (after === undefined) {
+      if (stack !== undefined) throw new TerminalError(message, { metadata: stack });
+      throw isSorted ? recordOf(error, message) : error;
+    }
     runner.context.console.warn(`The step "${name}" runs again in ${after.delayMs} ms: ${message}`);
-    const metadata = { [RETRY_KEY]: JSON.stringify(after) };
+    const metadata = { [RETRY_KEY]: JSON.stringify(after), ...stack };
     throw isSorted ? recordOf(error, message, metadata) : new TerminalError(message, { metadata });
   }
+}
+
+/** Under `retry`, no attempt fails with a step, so only the step's record can have its frames. */
+function stackOf({ job }: Runner, error: unknown): Record<string, string> | undefined {
+  const { stack } = Object(error);
+  if (job?.settings.retry === undefined || typeof stack !== "string") return undefined;
+  return { [STACK_KEY]: shortenText(stack, STACK_CHARACTERS_MAX) };
 }
 
 function recordOf({ sorted }: ProviderFailure, message: string, more = {}): TerminalError {

@@ -1,17 +1,18 @@
 /** Turns a definition of the library into one for the SDK, in which `host` runs each handler. */
 import * as restate from "@restatedev/restate-sdk/fetch";
+import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { ORDER_METADATA } from "#core/model/library-order";
 import { declaredToolOf } from "#core/model/tools";
 import { host } from "./context.ts";
 import { type InputSchema, inputSerdeOf } from "./input.ts";
 import { type JobOptions, requireFunctions, splitJobOptions } from "./job-options.ts";
 import { metadataOfHandler, type ScopeRule, serviceMetadata } from "./metadata.ts";
+import { reportingRefusals } from "./on-error.ts";
 import {
   FAILURE_SUFFIX,
   type FailedJob,
   type FailureOption,
   inputOf,
-  sendFailure,
 } from "./on-failure.ts";
 import { ORDER } from "./rounds.ts";
 import { codecsOf, isMock, requireKnownSdk } from "./sdk-internals.ts";
@@ -90,13 +91,14 @@ function wrapHandler(service: AnyDefinition, name: string, wrapperOf: WrapperOf)
   const [job, { onFailure, ...own }] = splitJobOptions(parts.options, service);
   const options = toSdkOptions({ ...parts, options: own }, owner);
   const action = job.retry ? checkingResult(parts.action, options.output) : parts.action;
-  const settings = { ...job, sendFailure: onFailure && sendFailure };
+  const second = name + FAILURE_SUFFIX;
+  const settings = { ...job, failureHandler: onFailure && second };
+  if (job.onError) options.hooks = [...(options.hooks ?? []), reportingRefusals(job.onError)];
   const run = (context: restate.Context, input: never) =>
     host(context, (extended) => action(extended, input), settings);
   const main = [name, wrapperOf(name, parts.isShared)(options, run as never)];
   if (onFailure === undefined) return [main];
 
-  const second = name + FAILURE_SUFFIX;
   requireFunctions({ onFailure });
   const conflict = findConflict(service, own, second);
   if (conflict !== undefined) throw new TypeError(`${owner} has onFailure, so ${conflict}`);
@@ -106,7 +108,7 @@ function wrapHandler(service: AnyDefinition, name: string, wrapperOf: WrapperOf)
     const unbounded = { ...job, retry: undefined };
     await host(context, async (extended) => onFailure(extended, input, failed.failure), unbounded);
   };
-  return [main, [second, wrapperOf(second, parts.isShared)(optionsAfter(own), after as never)]];
+  return [main, [second, wrapperOf(second, parts.isShared)(optionsAfter(own, name), after as never)]];
 }
 
 function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {
@@ -120,9 +122,10 @@ function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {
 }
 
 /** The handler of `onFailure` keeps the SDK's options of its job, such as the state's serde. */
-function optionsAfter({ options }: AnyOptions): object {
+function optionsAfter({ options }: AnyOptions, job: string): object {
   const { json: input, empty: output } = restate.serde;
-  return { ...options, input, output, ingressPrivate: true, metadata: { [ORDER_METADATA]: ORDER } };
+  const metadata = { [ORDER_METADATA]: ORDER, [FAILURE_OF_METADATA]: job };
+  return { ...options, input, output, ingressPrivate: true, metadata };
 }
 
 /** Returns the remedy if an option would keep `onFailure` from running. */

@@ -28,6 +28,7 @@ export interface SdkPromise {
 interface Core {
   do_progress(future: Future): string | { readonly ExecuteRun: number };
   is_completed(handle: number): boolean;
+  notify_error(message: string, stack: string): void;
   propose_run_completion_failure(handle: number, failure: object): void;
 }
 
@@ -49,7 +50,7 @@ interface PrivateContext {
 const PROMISE_METHODS = ["unresolvedFuture", "tryComplete", "tryCancel"];
 const CONTEXT_METHODS = [
   "abortAttempt",
-  ...["do_progress", "is_completed", "sys_run", "sys_end"].map((name) => `coreVm.${name}`),
+  ...["do_progress", "is_completed", "notify_error", "sys_run", "sys_end"].map((name) => `coreVm.${name}`),
   "coreVm.propose_run_completion_failure",
   "coreVm.propose_run_completion_failure_transient",
   "isProcessing",
@@ -180,6 +181,25 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
     wake: () => executor.externalProgressChannel.signal(),
     failAttempt: (error) => executor.errorCallback(error),
   };
+}
+
+export interface SdkFailure {
+  readonly code: number;
+  readonly message: string;
+  readonly metadata: readonly { readonly key: string; readonly value: string }[];
+}
+
+/** Makes the SDK write a failed result as one Error message, which has this as its stack trace. */
+export function failByError(given: object, stackOf: (failure: SdkFailure) => string): void {
+  const context = given as PrivateContext;
+  const core = context.coreVm;
+  const replaced: Record<string | symbol, unknown> = {
+    sys_write_output_failure(failure: SdkFailure) {
+      replaced["sys_end"] = () => undefined;
+      core.notify_error(failure.message, stackOf(failure));
+    },
+  };
+  context.coreVm = new Proxy(core, { get: (_, name) => replaced[name] ?? Reflect.get(core, name) });
 }
 
 /** The option `asTerminalError` can make any error terminal. */

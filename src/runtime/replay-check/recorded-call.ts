@@ -8,7 +8,6 @@ import {
   type SignalId,
   type Uint64Halves,
 } from "#core/model/index";
-import { decodeCommand } from "#core/service-protocol/index";
 
 /** The signals and completions that a call's handler last reported waiting for. */
 export interface AwaitedNotifications {
@@ -64,16 +63,9 @@ export function replayStepsOf(entries: readonly JournalEntry[]): readonly Journa
   return entries.filter(({ type }) => !isNotificationType(type) && type !== COMMAND_TYPES.output);
 }
 
-/**
- * A call without a step does all its work outside steps, so a replay would repeat that work. The
- * send with which the libraries start a failed job's `onFailure` is no step of the job.
- */
-export function hasRecordedStep({ target, entries }: RecordedCall): boolean {
-  const [, first] = replayStepsOf(entries);
-  if (first?.type !== COMMAND_TYPES.oneWayCall) return first !== undefined;
-  const send = decodeCommand(first.type, first.body);
-  const reporters = [`${target.handler}_onFailure`, `${target.handler}_on_failure`];
-  return send?.kind !== "one-way-call" || !reporters.includes(send.request.handler);
+/** A call without a step does all its work outside steps, so a replay would repeat that work. */
+export function hasRecordedStep({ entries }: RecordedCall): boolean {
+  return replayStepsOf(entries).length > 1;
 }
 
 /**

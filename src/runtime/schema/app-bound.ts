@@ -42,10 +42,11 @@ export function findAppBounds(
  * workflow's `onFailure` is shared too, but no page waits for it.
  */
 export function countsForApp(
-  target: Pick<InvocationTarget, "serviceType" | "handlerType" | "handler">,
+  target: Pick<InvocationTarget, "serviceType" | "handlerType">,
+  isOnFailure: () => boolean,
 ) {
   const isShared = target.serviceType !== "service" && target.handlerType === "shared";
-  return !isShared || /_on(?:Failure|_failure)$/.test(target.handler);
+  return !isShared || isOnFailure();
 }
 
 /** Returns a sentence for each invalid or misplaced `stet.app-concurrency` in a service. */

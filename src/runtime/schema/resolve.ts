@@ -6,6 +6,7 @@ import {
   type PartialServiceOptions,
   type ServiceOptions,
 } from "#core/model/index";
+import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { ORDER_METADATA } from "#core/model/library-order";
 import { capSettingAtMaximum, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
@@ -46,6 +47,7 @@ export function resolveHandler(
     output: outputRuleOf(handler.output),
     flow: handlerFlowOf(service, handler),
     scopeRule: declaredScopeRule(service),
+    failureOf: handler.metadata?.[FAILURE_OF_METADATA],
     libraryOrder: handler.metadata?.[ORDER_METADATA]?.slice(0, ORDER_LENGTH_MAX) || undefined,
   };
 }

@@ -16,6 +16,7 @@ import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import type { HandlerLimit } from "#core/state-machine/flow-control/wait-rule";
 import type { LimitRule } from "#core/state-machine/index";
+import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { countsForApp, findAppBoundProblems } from "./app-bound.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
@@ -138,8 +139,9 @@ function appLimitOf(
   bounds: ReadonlyMap<string, AppBound>,
 ): HandlerFlow["limit"] {
   const bound = bounds.get(name);
-  const target = { serviceType: type, handlerType: handler.type, handler: handler.name };
-  if (bound === undefined || !countsForApp(target)) return;
+  const target = { serviceType: type, handlerType: handler.type };
+  const isOnFailure = () => handler.metadata?.[FAILURE_OF_METADATA] !== undefined;
+  if (bound === undefined || !countsForApp(target, isOnFailure)) return;
   return [[bound.pattern], [nameToLimitComponent(`${name}.${handler.name}`)]];
 }
 

@@ -65,6 +65,8 @@ export interface ResolvedHandler {
    * cluster's storage format allows flow control.
    */
   readonly scopeRule?: ScopeRule | undefined;
+  /** The job whose `onFailure` this handler is. */
+  readonly failureOf?: string | undefined;
   /** The order in which `stet-library` writes the journals of new calls. */
   readonly libraryOrder?: string | undefined;
 }

@@ -143,8 +143,12 @@ export class ContentEncryptor {
         return { ...event, cause: this.#cause(event.cause) };
       case "pause":
         return { ...event, cause: event.cause && this.#cause(event.cause) };
-      case "fail":
-        return { ...event, failure: this.failure(event.failure) };
+      case "fail": {
+        // The call has the scope of the failed job, and no headers.
+        const { failure, onFailure: call } = event;
+        const onFailure = call && { ...call, payload: this.value(call.payload) };
+        return { ...event, failure: this.failure(failure), ...(onFailure && { onFailure }) };
+      }
       default:
         return event;
     }

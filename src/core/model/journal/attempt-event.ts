@@ -1,4 +1,4 @@
-import type { JournalCommand } from "../command.ts";
+import type { JournalCommand, ResolvedCall } from "../command.ts";
 import type { Failure, InvocationResult } from "../failure.ts";
 import type { AttemptFailureReport, BackOffError } from "../flow/flow.ts";
 import type { DeploymentId } from "../ids/id-types.ts";
@@ -98,7 +98,12 @@ export type AttemptEvent =
        */
       readonly isAskedFor?: boolean | undefined;
     }
-  | ({ readonly kind: "fail"; readonly failure: Failure } & InvocationEndOptions);
+  | ({
+      readonly kind: "fail";
+      readonly failure: Failure;
+      /** This call starts if the invocation ends. It needs the format feature `own-failures`. */
+      readonly onFailure?: ResolvedCall | undefined;
+    } & InvocationEndOptions);
 
 /** Options for recording the end of an invocation. */
 export interface InvocationEndOptions {

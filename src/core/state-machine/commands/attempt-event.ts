@@ -11,6 +11,7 @@ import {
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { completeInvocation } from "../completion.ts";
+import { startOnFailure } from "../entries/call.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import {
@@ -173,6 +174,7 @@ function applyEvent(
       const { status, pin } = progress;
       const result = { kind: "failure", failure: event.failure } as const;
       const wasCancelled = endedByCancel(turn, id, { result, ...event });
+      if (event.onFailure !== undefined) startOnFailure(turn, progress, event.onFailure);
       completeInvocation(turn, {
         id,
         status,

@@ -33,8 +33,9 @@ from ._context import (
     WorkflowContext,
     WorkflowSharedContext,
 )
-from ._failures import FailureOptions, Retry
+from ._failures import FailureOptions, Failures, Retry
 from ._jobs import (
+    FAILURE_OF_METADATA,
     ON_FAILURE_SUFFIX,
     Failure,
     Job,
@@ -249,7 +250,8 @@ class _Definition:
         failures = job.options.copy()
         failures.pop("retry", None)
         function = failure_handler(options["on_failure"], read, owner)
-        self._add(self._sdk.handler, name, function, {**kept, "ingress_private": True}, failures)
+        kept |= {"ingress_private": True, "metadata": {FAILURE_OF_METADATA: job.name}}
+        self._add(self._sdk.handler, name, function, kept, failures)
 
 
 def _described_input(hint: object, owner: str) -> TypeHint[Any]:
@@ -266,6 +268,8 @@ def _with_features(job: Job) -> Callable[..., Awaitable[object]]:
         if given and isinstance(given[0], _WrongInput):
             place = f"{job.service}/{job.name} {context.request().id}"
             logging.getLogger("stet").warning("%s: %s", place, given[0].problem)
+            failures = Failures(context, job.service, job.name, job.options)
+            await failures.report(TerminalError(given[0].problem, 400), None, 1, is_final=True)
         return await job.run(context, *map(_require_right, given))
 
     return handler

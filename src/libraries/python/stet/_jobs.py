@@ -20,12 +20,15 @@ from ._failures import FailureOptions, Failures
 from ._json import encode
 from ._rounds import terminal_cause
 from ._running_steps import beat_until_end
-from ._sdk_internals import has_result, is_mock
+from ._sdk_internals import fail_by_error, has_result, is_mock
 
 AsyncHandler = Callable[..., Awaitable[object]]
 
 #: The private handler that runs a job's `on_failure` has the job's name with this ending.
 ON_FAILURE_SUFFIX = "_on_failure"
+#: That handler names its job with this metadata.
+FAILURE_OF_METADATA = "library.failure-of"
+_JOB_FAILURE_MARK = "stet-job-failure"
 _input = contextvars.ContextVar("stet input", default=b"")
 
 
@@ -88,9 +91,12 @@ class Job:
         rounds = rounds_of(failures.context)
         if rounds is None or rounds.loop.end is not None or _is_of_core(error):
             return error
+        # Stet sends this header once the upgrade from 0.6.0 is finished.
+        ends_at_once = "stet-failed-attempts" in failures.context.request().attempt_headers
+        ends_at_once &= "retry" in self.options or self.has_on_failure
         if (terminal := terminal_cause(error)) is not None:
             outcome: Exception = terminal
-        elif rounds.loop.is_replaying():
+        elif rounds.loop.is_replaying() and not ends_at_once:
             # No outcome can be written now, so the call follows the retry policy of the server.
             outcome = with_causes(error)
         else:
@@ -99,25 +105,55 @@ class Job:
         if not is_cancellation and not await _is_reported(failures, error):
             is_final = isinstance(outcome, TerminalError)
             await failures.report(error, None, failures.attempt, is_final)
-        if isinstance(outcome, TerminalError) and self.has_on_failure and not rounds.cancellations:
-            self._send_failure(failures.context, outcome)
+        if isinstance(outcome, TerminalError):
+            is_due = self.has_on_failure and not rounds.cancellations
+            on_failure = self.name + ON_FAILURE_SUFFIX if is_due else None
+            if ends_at_once:
+                _end_job(failures.context, on_failure)
+            elif on_failure is not None:
+                self._send_failure(failures.context, on_failure, outcome)
         return error if terminal else outcome
 
-    def _send_failure(self, context: Any, error: TerminalError) -> None:
-        """`on_failure` is a call of its own, since each of its steps would replay this one."""
-        request = context.request()
-        try:
-            given = {"input": _input.get().decode()}
-        except UnicodeDecodeError:
-            given = {"inputBase64": base64.b64encode(_input.get()).decode()}
-        failure = {"message": error.message, "code": error.status_code, "invocationId": request.id}
+    def _send_failure(self, context: Any, on_failure: str, error: TerminalError) -> None:
+        """Starts `on_failure` if Stet cannot."""
         context.generic_send(
             self.service,
-            self.name + ON_FAILURE_SUFFIX,
-            encode({**given, "failure": failure}),
+            on_failure,
+            _failed_job(context, _input.get(), error.message, error.status_code),
             key=context.key() if self.is_keyed else None,
-            scope=request.scope or None,
+            scope=context.request().scope or None,
         )
+
+
+def _end_job(context: restate.Context, on_failure: str | None) -> None:
+    """Lets the terminal error end the job and start `on_failure` at once, also in a replay."""
+    given = _input.get()
+
+    def stack_of(failure: Any, encode_input: Callable[[bytes], bytes]) -> str:
+        metadata = [list(each) for each in (failure.metadata or {}).items()]
+        head: dict[str, object] = {"code": failure.code, "metadata": metadata}
+        text = ""
+        if on_failure is not None:
+            data = encode_input(_failed_job(context, given, failure.message, failure.code))
+            text, is_base64 = _as_text(data)
+            head |= {"onFailure": on_failure, "isBase64": is_base64}
+        return f"{_JOB_FAILURE_MARK}\n{encode(head).decode()}\n{text}"
+
+    fail_by_error(context, stack_of)
+
+
+def _failed_job(context: restate.Context, given: bytes, message: str, code: int) -> bytes:
+    """`on_failure` is a call of its own, since each of its steps would replay the job."""
+    text, is_base64 = _as_text(given)
+    failure = {"message": message, "code": code, "invocationId": context.request().id}
+    return encode({"inputBase64" if is_base64 else "input": text, "failure": failure})
+
+
+def _as_text(data: bytes) -> tuple[str, bool]:
+    try:
+        return data.decode(), False
+    except UnicodeDecodeError:
+        return base64.b64encode(data).decode(), True
 
 
 def _is_of_core(error: Exception) -> bool:

@@ -3,6 +3,7 @@
 import dataclasses
 import functools
 import json
+import traceback
 import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -36,6 +37,9 @@ _REFUSAL_DELAY_MS_MAX = 60_000
 _OUTAGE = timedelta(seconds=24)
 #: The metadata of a recorded failure that is retried. Its value is a `_Progress` as JSON.
 _RETRY_KEY = "stet-retry"
+#: The metadata with the traceback of a recorded failure, of which the end is kept.
+_STACK_KEY = "stet-stack"
+_STACK_CHARACTERS_MAX = 8_000
 #: The metadata of a run that has given up without starting its action.
 _UNSTARTED_KEY = "stet-unstarted"
 _MILLISECOND = timedelta(milliseconds=1)
@@ -118,6 +122,8 @@ class Runner:
             try:
                 return (yield from run_step(self.context, name, once, options, failures))
             except TerminalError as failure:
+                # The traceback is for the console. The job's caller must not get it with the error.
+                (failure.metadata or {}).pop(_STACK_KEY, None)
                 refusal = limit_error_of_record(self.context, failure)
                 error = refusal or error_of_record(failure)
                 is_free = is_unbilled(failure) or _UNSTARTED_KEY in (failure.metadata or {})
@@ -182,7 +188,7 @@ class Runner:
     async def _record_failure(
         self, name: str, perform: Perform, recorded: _Progress | None, lost: int
     ) -> object:
-        """The last failure stays as it is, since the SDK makes it terminal.
+        """The SDK makes the last failure terminal.
 
         Args:
             lost: This many runs since the last recorded one have ended without an outcome.
@@ -215,7 +221,11 @@ class Runner:
             if isinstance(error, ProviderFailureError):
                 message = error.message_for(self._payer, is_repeat=before.refusals > 0)
                 raise error.record(message, metadata) from error
-            if after is not None:
+            # Under `retry`, no attempt fails with a step, so only its record can have its frames.
+            if "retry" in failures_of(self.context).options:
+                stack = "".join(traceback.format_exception(error))[-_STACK_CHARACTERS_MAX:]
+                metadata = {**(metadata or {}), _STACK_KEY: stack}
+            if metadata is not None:
                 raise TerminalError(describe(error), metadata=metadata) from error
             last = with_causes(error)
         raise last

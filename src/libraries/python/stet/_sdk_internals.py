@@ -257,6 +257,21 @@ def has_result(future: RestateDurableFuture[Any]) -> bool:
     return bool(future.is_completed())  # type: ignore[attr-defined]
 
 
+def fail_by_error(context: Any, stack_of: Callable[[Any, Callable[[bytes], bytes]], str]) -> None:
+    """Makes the SDK write a failed result as one Error message.
+
+    Args:
+        stack_of: Returns its stack trace, from the SDK's failure and the encoder of inputs.
+    """
+    core, codec = context.vm, context.journal_codec
+
+    def write(failure: Any) -> None:
+        core.sys_end = lambda: None
+        core.notify_error(failure.message, stack_of(failure, codec.encode if codec else bytes))
+
+    core.sys_write_output_failure = write
+
+
 class _WatchedCore:
     """Stands in for the core of one context."""
 

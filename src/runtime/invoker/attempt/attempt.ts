@@ -23,6 +23,7 @@ import type {
   InvocationTarget,
   JournalCommand,
   JournalEntry,
+  ResolvedCall,
 } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type {
@@ -136,6 +137,7 @@ export type AttemptOutcome =
   | { readonly kind: "ended" }
   | { readonly kind: "paused"; readonly cause: AttemptFailure }
   | { readonly kind: "failed-for-good"; readonly failure: Failure }
+  | { readonly kind: "job-failed"; readonly failure: Failure; readonly onFailure?: ResolvedCall }
   | {
       readonly kind: "failed";
       readonly cause: AttemptFailure;

@@ -7,6 +7,7 @@ import {
   hideSignedTokens,
   shortenText,
 } from "#core/model/index";
+import { JOB_FAILURE_MARK } from "#core/model/job-failure";
 import {
   decodeErrorMessage,
   decodeSuspension,
@@ -19,6 +20,7 @@ import {
   protocolViolation,
   toAttemptFailure,
 } from "./failure-cause.ts";
+import { outcomeOfJobFailure } from "./job-failure.ts";
 import { findAwaitedStep, futureWithoutUnfinishedSteps } from "./own-steps.ts";
 import { failAttempt, finishAttempt } from "./transitions.ts";
 
@@ -81,6 +83,9 @@ export function advanceOnErrorMessage(
   body: Uint8Array,
 ): readonly AttemptAction[] {
   const error = decodeErrorMessage(body);
+  if (error.stacktrace?.startsWith(JOB_FAILURE_MARK)) {
+    return finishAttempt(attempt, outcomeOfJobFailure(attempt, error.message, error.stacktrace));
+  }
   const cause = causeOfErrorMessage(error);
   switch (error.behavior) {
     case "pause":

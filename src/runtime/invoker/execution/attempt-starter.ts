@@ -198,6 +198,7 @@ export class AttemptStarter {
       traceParent: active.traceParent,
       number: active.attemptCount,
       failedCount: active.host.storesOwnFailures?.() ? (active.retry.ownFailures ?? 0) : undefined,
+      isOfLibrary: plan.libraryOrder !== undefined,
       lostCount: active.retry.lostCount ?? 0,
       isPatient: active.retry.isPatient ?? false,
       refusedPermits: active.limits?.grant?.refusedPermits,

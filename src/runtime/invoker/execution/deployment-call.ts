@@ -45,8 +45,9 @@ export interface AttemptRequestInfo {
   readonly traceParent: string | undefined;
   /** The attempt's number, from 1 on. */
   readonly number: number;
-  /** Without it, the libraries count all attempts. */
+  /** Without it, the libraries count all attempts, and send no `JobFailure`. */
   readonly failedCount?: number | undefined;
+  readonly isOfLibrary?: boolean;
   readonly lostCount?: number;
   readonly isPatient?: boolean;
   readonly refusedPermits?: RefusedPermits | undefined;
@@ -77,11 +78,10 @@ export class AttemptRequestBuilder {
       headers.push(...identity.headersFor(suffixOf(service, handler), key));
     const { traceParent } = info;
     if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
-    if (info.number > 1 && !info.deployment.isBuiltIn) {
-      headers.push([ATTEMPT_HEADER, `${info.number}`]);
-      if (info.failedCount !== undefined)
-        headers.push([FAILED_ATTEMPTS_HEADER, `${info.failedCount}`]);
-    }
+    const isRetry = info.number > 1 && !info.deployment.isBuiltIn;
+    if (isRetry) headers.push([ATTEMPT_HEADER, `${info.number}`]);
+    if ((isRetry || info.isOfLibrary) && info.failedCount !== undefined)
+      headers.push([FAILED_ATTEMPTS_HEADER, `${info.failedCount}`]);
     if (info.lostCount) headers.push([LOST_ATTEMPTS_HEADER, `${info.lostCount}`]);
     if (info.refusedPermits)
       headers.push([REFUSED_PERMITS_HEADER, printRefusal(info.refusedPermits)]);

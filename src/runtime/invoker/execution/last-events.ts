@@ -46,11 +46,13 @@ export function finalEventOf(outcome: FinalOutcome): AttemptEvent {
       return { kind: "pause", cause: outcome.cause };
     case "failed-for-good":
       return { kind: "fail", failure: outcome.failure };
+    case "job-failed":
+      return { kind: "fail", failure: outcome.failure, onFailure: outcome.onFailure };
   }
 }
 
 export function attemptResultOf(outcome: FinalOutcome): AttemptResult {
-  if (outcome.kind === "ended") return "completed";
+  if (outcome.kind === "ended" || outcome.kind === "job-failed") return "completed";
   return outcome.kind === "suspended" ? "suspended" : "failed";
 }
 

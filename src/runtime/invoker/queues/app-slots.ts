@@ -21,7 +21,8 @@ export function appSlotsOf(
 ): AppSlots | undefined {
   const { service, handler } = target;
   const name = appSlotsNameOf(schema, service);
-  if (name === undefined || !countsForApp(target)) return undefined;
+  const isOnFailure = () => schema.resolveHandler(service, handler)?.failureOf !== undefined;
+  if (name === undefined || !countsForApp(target, isOnFailure)) return undefined;
   // With a stream in both directions, a parent would keep the slot that its child needs.
   const id = pinnedId ?? latestDeploymentOf(schema, service, handler);
   if ((id && schema.deployment(id)?.protocolMode) !== "request-response") return undefined;

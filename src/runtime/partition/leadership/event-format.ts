@@ -15,7 +15,7 @@ export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {
-  const counted = formatAllows(format, "own-failures") ? reported : reported.map(withoutCount);
+  const counted = formatAllows(format, "own-failures") ? reported : reported.map(withoutOwnFailures);
   const retried = formatAllows(format, "stored-retries") ? counted : counted.map(withoutRetry);
   const traced = formatAllows(format, "trace-contexts") ? retried : retried.map(withoutTrace);
   const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);
@@ -48,7 +48,8 @@ function withoutRejection(event: AttemptEvent): AttemptEvent {
   return { ...event, rejection: undefined };
 }
 
-function withoutCount(event: AttemptEvent): AttemptEvent {
+function withoutOwnFailures(event: AttemptEvent): AttemptEvent {
+  if (event.kind === "fail" && event.onFailure) return { ...event, onFailure: undefined };
   if (event.kind !== "fail-attempt" || event.retry?.ownFailures === undefined) return event;
   return { ...event, retry: { ...event.retry, ownFailures: undefined } };
 }

@@ -1,0 +1,57 @@
+/** Ends a job that a library has given up, and starts its `onFailure` with the same event. */
+import type { Failure } from "#core/model/index";
+import { JOB_FAILURE_MARK, type JobFailure } from "#core/model/job-failure";
+import type { Attempt, AttemptOutcome } from "./attempt.ts";
+import { attemptFailureOf, protocolViolation } from "./failure-cause.ts";
+
+const CODE_MAX = 0xffff;
+
+/**
+ * A job that cannot end as it asks is paused, since a retry would run its code beyond its bound.
+ *
+ * @param text begins with `JOB_FAILURE_MARK`
+ */
+export function outcomeOfJobFailure(
+  { context }: Attempt,
+  message: string,
+  text: string,
+): AttemptOutcome {
+  const end = text.indexOf("\n", JOB_FAILURE_MARK.length);
+  const job = end < 0 ? undefined : parse(text.slice(JOB_FAILURE_MARK.length, end));
+  if (job === undefined) {
+    return { kind: "paused", cause: protocolViolation(`cannot read the job's failure: ${message}`) };
+  }
+  const metadata = job.metadata.length > 0 ? job.metadata : undefined;
+  const failure: Failure = { code: job.code, message, metadata, stacktrace: undefined };
+  if (job.onFailure === undefined) return { kind: "job-failed", failure };
+  const { service, key = "", scope } = context.target;
+  const request = {
+    ...{ service, handler: job.onFailure, key, scope, headers: [] },
+    parameter: Buffer.from(text.slice(end + 1), job.isBase64 ? "base64" : "utf8"),
+    idempotencyKey: undefined,
+    limitKey: undefined,
+  };
+  const resolved = context.resolveCommand(
+    { kind: "one-way-call", request, invokeTimeMs: 0, invocationIdCompletionId: 0 },
+    context,
+    undefined,
+  );
+  if (resolved.ok && resolved.command.kind === "one-way-call") {
+    return { kind: "job-failed", failure, onFailure: resolved.command.call };
+  }
+  const reason = resolved.ok === false ? resolved.refusal.reason : "it is no registered handler";
+  const problem = `the job has failed, and its onFailure cannot start: ${reason}`;
+  return { kind: "paused", cause: attemptFailureOf("RT0018", `${problem}. Its error: ${message}`) };
+}
+
+function parse(line: string): JobFailure | undefined {
+  try {
+    const job: JobFailure = JSON.parse(line);
+    const { code, metadata, onFailure = "" } = job;
+    const texts = [onFailure, ...metadata.flatMap((pair) => [pair[0], pair[1]])];
+    if (!Number.isInteger(code) || texts.some((each) => typeof each !== "string")) return undefined;
+    return { ...job, code: code > 0 && code <= CODE_MAX ? code : 500 };
+  } catch {
+    return undefined;
+  }
+}
