@@ -40,6 +40,7 @@ export function stepsFromColumns(columns: StepColumns): readonly Step[] {
       input: payloadOf(columns.input[row], columns.input_bytes[row]),
       result: payloadOf(columns.result[row], columns.result_bytes[row]),
       failure: failure && `[${failure.code}] ${failure.message}`,
+      ...(failure?.stack && { stack: failure.stack }),
       calledId: link?.id ?? undefined,
       callName: (link && names[row]) || undefined,
       called: link?.target ?? undefined,

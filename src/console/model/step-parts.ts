@@ -28,6 +28,7 @@ export function joinSteps(
     input: lead?.input,
     result: lead?.result,
     failure: lead?.failure ?? parts.find(({ failure }) => failure !== undefined)?.failure,
+    stack: lead?.stack,
     calledId: undefined,
     wakeAtMs: undefined,
     group: { permits: [], ...details, parts },

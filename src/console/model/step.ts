@@ -28,6 +28,7 @@ export interface Step {
   readonly input: Payload | undefined;
   readonly result: Payload | undefined;
   readonly failure: string | undefined;
+  readonly stack?: string | undefined;
   /** The id of the invocation that the step called. */
   readonly calledId: string | undefined;
   /** The name that the handler gave a call. */

@@ -260,6 +260,8 @@ export interface StepColumns extends BuiltInStepColumns {
     readonly row: number;
     readonly code: number;
     readonly message: string;
+    /** The libraries record this for a step under `retry`. */
+    readonly stack?: string;
   }[];
   readonly called: readonly ({ readonly row: number } & CalleeLink)[];
   /** The time at which a sleep ends or a delayed call starts. */

@@ -195,7 +195,8 @@ function eventBytes(event: AttemptEvent): number {
     const copyBytes = event.command.kind === "built-in" ? event.body.length : 0;
     return event.body.length + (journalCommandPayloadOf(event.command)?.length ?? copyBytes);
   }
-  if (event.kind === "fail") return event.failure.message.length + (event.onFailure?.payload.length ?? 0);
+  if (event.kind === "fail")
+    return event.failure.message.length + (event.onFailure?.payload.length ?? 0);
   return event.kind === "run-completion" ? resultBytes(event.result) : 0;
 }
 

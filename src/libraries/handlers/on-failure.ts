@@ -64,10 +64,15 @@ export function sendFailure(context: Context, onFailure: string, error: Terminal
   });
 }
 
-function failedJobOf(context: Context, { message, code }: Omit<Failure, "invocationId">): FailedJob {
+function failedJobOf(
+  context: Context,
+  { message, code }: Omit<Failure, "invocationId">,
+): FailedJob {
   const { id, body } = context.request();
   const bytes = Buffer.from(body);
-  const kept = isUtf8(bytes) ? { input: bytes.toString() } : { inputBase64: bytes.toString("base64") };
+  const kept = isUtf8(bytes)
+    ? { input: bytes.toString() }
+    : { inputBase64: bytes.toString("base64") };
   return { ...kept, failure: { message, code, invocationId: id } };
 }
 

@@ -8,12 +8,7 @@ import { type InputSchema, inputSerdeOf } from "./input.ts";
 import { type JobOptions, requireFunctions, splitJobOptions } from "./job-options.ts";
 import { metadataOfHandler, type ScopeRule, serviceMetadata } from "./metadata.ts";
 import { reportingRefusals } from "./on-error.ts";
-import {
-  FAILURE_SUFFIX,
-  type FailedJob,
-  type FailureOption,
-  inputOf,
-} from "./on-failure.ts";
+import { FAILURE_SUFFIX, type FailedJob, type FailureOption, inputOf } from "./on-failure.ts";
 import { ORDER } from "./rounds.ts";
 import { codecsOf, isMock, requireKnownSdk } from "./sdk-internals.ts";
 import { encodeResult } from "./steps.ts";
@@ -108,7 +103,10 @@ function wrapHandler(service: AnyDefinition, name: string, wrapperOf: WrapperOf)
     const unbounded = { ...job, retry: undefined };
     await host(context, async (extended) => onFailure(extended, input, failed.failure), unbounded);
   };
-  return [main, [second, wrapperOf(second, parts.isShared)(optionsAfter(own, name), after as never)]];
+  return [
+    main,
+    [second, wrapperOf(second, parts.isShared)(optionsAfter(own, name), after as never)],
+  ];
 }
 
 function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {

@@ -50,7 +50,9 @@ interface PrivateContext {
 const PROMISE_METHODS = ["unresolvedFuture", "tryComplete", "tryCancel"];
 const CONTEXT_METHODS = [
   "abortAttempt",
-  ...["do_progress", "is_completed", "notify_error", "sys_run", "sys_end"].map((name) => `coreVm.${name}`),
+  ...["do_progress", "is_completed", "notify_error", "sys_run", "sys_end"].map(
+    (name) => `coreVm.${name}`,
+  ),
   "coreVm.propose_run_completion_failure",
   "coreVm.propose_run_completion_failure_transient",
   "isProcessing",

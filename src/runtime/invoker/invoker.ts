@@ -519,6 +519,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     events.push(finalEventOf(outcome));
+    if (outcome.kind === "job-failed") active.trial?.note(events);
     const next = failureActionOf(outcome);
     observeAttemptEnd(this.#options, active, attemptResultOf(outcome), { next });
     this.#report(active, events, "over");

@@ -124,6 +124,7 @@ class OpenTrial implements ReleaseTrial {
 
   note(events: readonly AttemptEvent[]): void {
     for (const event of events) {
+      if (event.kind === "fail") this.#isTerminal = true;
       if (event.kind === "command" && event.command.kind === "output")
         this.#isTerminal = this.#isFailure(event.command.result);
     }

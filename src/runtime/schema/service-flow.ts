@@ -13,10 +13,10 @@ import {
   readConcurrencyAndRates,
 } from "#core/model/flow/flow-metadata";
 import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
+import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import type { HandlerLimit } from "#core/state-machine/flow-control/wait-rule";
 import type { LimitRule } from "#core/state-machine/index";
-import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { countsForApp, findAppBoundProblems } from "./app-bound.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";

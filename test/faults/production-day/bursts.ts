@@ -48,6 +48,7 @@ export class Bursts {
     };
     this.#start("job40", [balanced], 6, job);
     this.#start("retry", ALL, 1, (user) => users.job(user, 0.2, 2));
+    if (this.#client.site.hasOnFailure) this.#start("webhook", ALL, 1, users.webhook);
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const tenant = keyIn(partition, PARTITIONS, `${this.#label}-long`);
       const handler = partition % 2 === 0 ? "payByPolicy" : "payByStep";

@@ -24,6 +24,7 @@ export interface Installation {
   /** False for a release whose library has no `heartbeat`. */
   readonly hasHeartbeats: boolean;
   readonly hasFanOut: boolean;
+  readonly hasOnFailure: boolean;
   /** False for a release whose library retries a prompt that can never succeed. */
   readonly sortsErrors: boolean;
   /** False for a release that has no `serve`, and whose `stet connect` does not drain. */
@@ -64,6 +65,7 @@ export function install(checkout: string, folder: string): Installation {
     ...{ build, app, pythonEnvironment, pythonCommand, hasEndUsers },
     hasHeartbeats: libraryHas("heartbeat"),
     hasFanOut: libraryHas("fanOut"),
+    hasOnFailure: existsSync(join(checkout, "docs/failures.md")),
     hasSchedules: libraryHas("schedules-in-code"),
     sortsErrors: libraryHas("ProviderError"),
     hasServe: existsSync(join(checkout, "docs/workers.md")),

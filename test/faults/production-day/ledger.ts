@@ -4,7 +4,7 @@
  */
 import { openSync, readSync } from "node:fs";
 
-/** The handlers ask for this delay after each refusal, and for this many attempts of a payment. */
+/** The handlers ask for this delay after each refusal, and for this many attempts of a bounded job. */
 const RETRY_DELAY_MS = 15_000;
 export const PAYMENT_ATTEMPTS = 3;
 /** A crash may keep a refusal from the log for this long, on busy cores. */
@@ -162,7 +162,7 @@ export function findWrongRetries(runs: readonly StepRun[], crashes: readonly Cra
   const early = refusals
     .filter(({ waitedMs }) => waitedMs < RETRY_DELAY_MS)
     .map(({ call, step, waitedMs }) => `${call}: "${step}" was retried after ${waitedMs} ms`);
-  const { length } = refusals.filter(({ step }) => step === "pay");
+  const { length } = refusals.filter(({ step }) => step === "pay" || step === "read");
   return length > PAYMENT_ATTEMPTS ? [`${runs[0]?.call}: ${length} attempts`, ...early] : early;
 }
 

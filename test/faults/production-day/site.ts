@@ -101,6 +101,10 @@ export class Site {
     return this.isStet && this.#installation.hasFanOut;
   }
 
+  get hasOnFailure(): boolean {
+    return this.isStet && this.#installation.hasOnFailure;
+  }
+
   get hasHeartbeats(): boolean {
     return this.isStet && this.#installation.hasHeartbeats;
   }

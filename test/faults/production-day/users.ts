@@ -102,6 +102,23 @@ export function pay(user: User, handler: "payByPolicy" | "payByStep"): Promise<v
   });
 }
 
+/**
+ * Delivers a webhook whose row is deleted after its first step, so the job fails in its replays.
+ * The ledger bounds its reads, and counts a second `mark` as a repeat.
+ */
+export function webhook(user: User): Promise<void> {
+  const { client, name } = user;
+  const marks = () => client.site.ledger.runsOf(name).filter(({ step }) => step === "mark");
+  return client.track(name, ["prepare", "mark"], async () => {
+    const options = { body: { call: name }, idempotencyKey: name };
+    const { status, text } = await client.send(pathOf(user, "Webhooks/deliver"), options);
+    same(`${status} ${text.includes("The provider is busy")}`, "500 true");
+    while (!marks().some(({ end }) => end?.kind === "done")) await client.pause(500);
+    // A crash may repeat the step, but only within one call of `onFailure`.
+    same(new Set(marks().flatMap(({ end }) => (end?.kind === "done" ? end.note : []))).size, 1);
+  });
+}
+
 /** Hangs up on a job of 10 s, and asks for its result with the same key later. */
 export function impatientJob(user: User): Promise<void> {
   const { client, name } = user;

@@ -59,11 +59,14 @@ const jobs = stet.service({
     ),
     cut: stet.handler(
       {
-        retry: { maxAttempts: 1 },
-        options: { retryPolicy: { maxAttempts: 3 } },
+        retry: { maxAttempts: 3 },
         onFailure: (context: Context) => context.step("mark", () => see("marked")),
       },
       (context: Context) => script(context),
+    ),
+    strict: stet.handler(
+      { input: z.object({ to: z.string() }), onError, onFailure: seeInput },
+      refuse,
     ),
     empty: stet.handler({ onFailure: seeInput }, refuse),
     parsed: stet.handler(
@@ -182,16 +185,41 @@ test.each(["step", "code"])(
   },
 );
 
-test("code that fails before a recorded step is retried beyond the bound", async () => {
-  const error = new Error("the database is down");
-  let hasStep = false;
+test.each([
+  ["an error", new Error("gone"), [0, 15, 45]],
+  ["a terminal error", new stet.TerminalError("gone"), [0]],
+])("%s before a recorded step fails the job within its bound", async (_, gone, seconds) => {
+  let isDeleted = false;
 
-  const { state } = await play("once", async (context) => {
-    if (hasStep && seen.length < 4) throw error;
-    await context.step("first", () => (hasStep = true));
+  const { error } = await play("cut", async (context) => {
+    if (isDeleted) {
+      seeSecond();
+      throw gone;
+    }
+    await context.step("first", () => (isDeleted = true));
   });
 
-  expect([state, ...seen]).toEqual(["succeeded", error, false, error, false]);
+  expect([error?.message, ...seen]).toEqual(["gone", ...seconds, "marked"]);
+});
+
+test("a failed step has the user's frames in the journal, and not in its error", async () => {
+  const { id } = await play("three", (context) =>
+    context.step("post", fail).catch(({ metadata }) => see({ ...metadata })),
+  );
+
+  const journal = await fetch(`${server.adminAPIBaseUrl()}/stet/invocations/${id}/journal`);
+  const stack = expect.stringMatching(/^Error: down\n.*failures\.test\.ts/);
+  expect(await journal.json()).toMatchObject({ steps: { failures: Array(3).fill({ stack }) } });
+  expect(seen.at(-1)).toEqual({});
+});
+
+test.each(["{", '{"to":1}'])("onError gets the refusal of the input %s", async (body) => {
+  const headers = { "content-type": "application/json" };
+
+  await fetch(`${server.baseUrl()}/Jobs/strict/send`, { method: "POST", headers, body });
+  await server.time.advance("1m");
+
+  expect(seen).toMatchObject([{ code: 400 }, true]);
 });
 
 test("onError gets the provider's own error, which Stet does not record", async () => {
@@ -273,23 +301,17 @@ test.each<[string, typeof script]>([
   expect(seen.slice(-2)).toMatchObject([{ message: "down" }, true]);
 });
 
-const FAILED = { state: "failed" };
-const PAUSED = { state: "running", paused: true };
+test.each<[string, typeof script]>([
+  ["code fails", down],
+  ["step fails", (context) => context.step("post", down)],
+  ["code gives up", refuse],
+])("a job whose %s ends with one message, which no cut can part", async (_, job) => {
+  lost = /^the (send .*|result|end) of Jobs\/cut$/;
 
-test.each<[string, string, typeof script, object]>([
-  ["send Jobs/cut_onFailure", "code fails", down, FAILED],
-  ["result", "step fails", (context) => context.step("post", down), FAILED],
-  ["result", "code gives up", refuse, FAILED],
-  ["result", "code fails", down, PAUSED],
-  ["result", "code then succeeds", async () => lost && down(), PAUSED],
-  ["end", "step fails", (context) => context.step("post", down), FAILED],
-  ["end", "code fails", down, PAUSED],
-])("onFailure runs once after the loss of the %s of a job whose %s", async (text, _, job, end) => {
-  lost = new RegExp(`^the ${text} of Jobs/cut$`);
+  const { state } = await play("cut", job);
 
-  const status = await play("cut", job);
-
-  expect({ lost, seen, status }).toMatchObject({ lost: undefined, seen: ["marked"], status: end });
+  expect([state, lost !== undefined, ...seen]).toEqual(["failed", true, "marked"]);
+  lost = undefined;
 });
 
 test("a failed item of a fan-out runs the task's onFailure", async () => {

@@ -46,6 +46,15 @@ const TABLE: Record<string, Row> = {
     result: DOWN,
     events: ["ran", ...threeErrors("code"), `onFailure ${DOWN}`],
   },
+  "code that fails in a replay is bounded": {
+    async job(context, note) {
+      if (events.has(context.request().id)) fail();
+      await context.step("first", () => note("ran"));
+      fail();
+    },
+    result: DOWN,
+    events: ["ran", ...threeErrors("code"), `onFailure ${DOWN}`],
+  },
   "the last failure of a step is reported once": {
     job: (context) => context.step("post", fail),
     result: DOWN,

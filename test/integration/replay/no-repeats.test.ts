@@ -12,20 +12,22 @@ const MAIL = restate.service({
   handlers: {
     receipt: async () => void mails.push("receipt"),
     invoice: async (context: restate.Context) => {
-      context.genericSend({ service: "Mail", method: "nothing", parameter: new Uint8Array() });
+      context.genericSend({
+        service: "Mail",
+        method: "invoice_onFailure",
+        parameter: new Uint8Array(),
+      });
       mails.push("invoice");
     },
-    bounce: async (context: restate.Context) => {
+    bounce: async () => {
       mails.push("bounce");
-      const parameter = new Uint8Array();
-      context.genericSend({ service: "Mail", method: "bounce_onFailure", parameter });
       throw new restate.TerminalError("no such address");
     },
     stuck: async () => {
       mails.push("stuck");
       throw new restate.RetryableError("busy", { retryAfter: { hours: 1 } });
     },
-    bounce_onFailure: nothing,
+    invoice_onFailure: nothing,
     nothing,
   },
 });

@@ -4,11 +4,13 @@ import type { BuiltInStepView } from "#core/api-types/built-in-steps";
 import type { StepColumns } from "#core/api-types/views";
 import type { Step } from "#core/journal/index";
 import { formatRfc3339, hideSignedTokens, shortenText } from "#core/model/index";
+import { STACK_KEY } from "#core/model/job-failure";
 import { builtInViewOf, withBuiltInResult } from "./built-in-steps.ts";
 import { payloadPreviewOf } from "./payload-preview.ts";
 
 /** Maximum length of a failure message, which may contain a handler's stack trace. */
 const MESSAGE_LENGTH_MAX = 2_000;
+const STACK_LENGTH_MAX = 8_000;
 const NOTHING = { text: null, bytes: 0 };
 
 type Cell = ReturnType<typeof cellOf>;
@@ -18,7 +20,7 @@ type Cell = ReturnType<typeof cellOf>;
  * journal's payloads in memory.
  */
 export interface StepPreview extends Omit<Step, "input" | "result" | "failure"> {
-  readonly failure: { readonly code: number; readonly message: string } | undefined;
+  readonly failure: Omit<StepColumns["failures"][number], "row"> | undefined;
   readonly input: Cell;
   readonly result: Cell;
   readonly builtIn: BuiltInStepView | undefined;
@@ -49,7 +51,9 @@ export class StepPreviewer {
     };
     this.#inputs.set(step, known);
     step.input = undefined;
+    const stack = step.failure?.metadata?.find(([key]) => key === STACK_KEY)?.[1];
     const failure = step.failure && {
+      ...(stack && { stack: shortenText(hideSignedTokens(stack), STACK_LENGTH_MAX) }),
       code: step.failure.code,
       message: shortenText(hideSignedTokens(step.failure.message), MESSAGE_LENGTH_MAX),
     };

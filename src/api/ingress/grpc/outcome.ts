@@ -1,6 +1,7 @@
 /** Converts values and failures to and from gRPC messages. */
 
 import { type Failure, failureOf, type InvocationResult } from "#core/model/index";
+import { STACK_KEY } from "#core/model/job-failure";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
@@ -22,7 +23,9 @@ export interface FailureMessage {
  * whole message.
  */
 export function failureMessageOf({ code, message, metadata = [] }: Failure): FailureMessage {
-  return { code, message: message.toWellFormed(), metadata: Object.fromEntries(metadata) };
+  // The stack trace of a step is for operators.
+  const shown = metadata.filter(([key]) => key !== STACK_KEY);
+  return { code, message: message.toWellFormed(), metadata: Object.fromEntries(shown) };
 }
 
 /** The fields that carry a result in the events of a stream. */

@@ -29,7 +29,7 @@ function whenOf({ count, lastMs, firstMs }: AttemptGroup): string {
 }
 
 /** Shows the user's frames of the error and of each cause. The others are one click away. */
-function Stack({ stack }: { readonly stack: string }) {
+export function Stack({ stack }: { readonly stack: string }) {
   const lines = readStackTrace(stack).flatMap(({ title, ownFrames }, depth) => {
     const frames = ownFrames.slice(0, FRAMES_SHOWN);
     return depth === 0 ? frames : [`Caused by: ${title}`, ...frames];

@@ -11,7 +11,7 @@ import {
 import type { Step } from "../../model/step.ts";
 import { Detail } from "../../parts/detail.tsx";
 import { formatTime } from "../../parts/time.tsx";
-import { FailedAttemptList } from "./attempts.tsx";
+import { FailedAttemptList, Stack } from "./attempts.tsx";
 import { CompleteWaitForm } from "./complete-wait.tsx";
 import { FanOutDetails } from "./fan-out.tsx";
 import type { StepLine } from "./lines.ts";
@@ -79,6 +79,7 @@ export function StepPanel({ run, line, steps, usual, ...props }: StepPanelProps)
         <section data-state="failed">
           <h3 class="caption">Failed permanently</h3>
           <p class="excerpt users">{escapeInvisible(step.failure)}</p>
+          {step.stack && <Stack stack={step.stack} />}
         </section>
       )}
       {withPayloads !== undefined && kind !== "fan-out" && (

@@ -43,7 +43,11 @@ export function applyOneWayCall(
 
 /** Starts the `onFailure` of a job. The journal has no entry for it, so no replay expects one. */
 export function startOnFailure(turn: Turn, issuer: CommandIssuer, call: ResolvedCall): void {
-  send(turn, { kind: "invoke", request: requestOf(turn, issuer, call, undefined), sink: undefined });
+  send(turn, {
+    kind: "invoke",
+    request: requestOf(turn, issuer, call, undefined),
+    sink: undefined,
+  });
 }
 
 function announceCallee(

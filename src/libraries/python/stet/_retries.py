@@ -3,8 +3,8 @@
 import dataclasses
 import functools
 import json
-import traceback
 import math
+import traceback
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta

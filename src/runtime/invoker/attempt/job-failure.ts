@@ -1,10 +1,9 @@
 /** Ends a job that a library has given up, and starts its `onFailure` with the same event. */
 import type { Failure } from "#core/model/index";
 import { JOB_FAILURE_MARK, type JobFailure } from "#core/model/job-failure";
+import { clampFailureCode } from "#core/model/journal/failure-codec";
 import type { Attempt, AttemptOutcome } from "./attempt.ts";
 import { attemptFailureOf, protocolViolation } from "./failure-cause.ts";
-
-const CODE_MAX = 0xffff;
 
 /**
  * A job that cannot end as it asks is paused, since a retry would run its code beyond its bound.
@@ -19,7 +18,10 @@ export function outcomeOfJobFailure(
   const end = text.indexOf("\n", JOB_FAILURE_MARK.length);
   const job = end < 0 ? undefined : parse(text.slice(JOB_FAILURE_MARK.length, end));
   if (job === undefined) {
-    return { kind: "paused", cause: protocolViolation(`cannot read the job's failure: ${message}`) };
+    return {
+      kind: "paused",
+      cause: protocolViolation(`cannot read the job's failure: ${message}`),
+    };
   }
   const metadata = job.metadata.length > 0 ? job.metadata : undefined;
   const failure: Failure = { code: job.code, message, metadata, stacktrace: undefined };
@@ -49,8 +51,9 @@ function parse(line: string): JobFailure | undefined {
     const job: JobFailure = JSON.parse(line);
     const { code, metadata, onFailure = "" } = job;
     const texts = [onFailure, ...metadata.flatMap((pair) => [pair[0], pair[1]])];
-    if (!Number.isInteger(code) || texts.some((each) => typeof each !== "string")) return undefined;
-    return { ...job, code: code > 0 && code <= CODE_MAX ? code : 500 };
+    if (!Number.isInteger(code) || code < 0 || texts.some((each) => typeof each !== "string"))
+      return undefined;
+    return { ...job, code: clampFailureCode(code) };
   } catch {
     return undefined;
   }

@@ -15,7 +15,9 @@ export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {
-  const counted = formatAllows(format, "own-failures") ? reported : reported.map(withoutOwnFailures);
+  const counted = formatAllows(format, "own-failures")
+    ? reported
+    : reported.map(withoutOwnFailures);
   const retried = formatAllows(format, "stored-retries") ? counted : counted.map(withoutRetry);
   const traced = formatAllows(format, "trace-contexts") ? retried : retried.map(withoutTrace);
   const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);

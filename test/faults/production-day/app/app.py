@@ -5,11 +5,12 @@ import hashlib
 import os
 import signal
 from datetime import timedelta
+from pathlib import Path
 from typing import Any
 
 import restate
 import stet
-from steps import ask_provider, counted, use_pool
+from steps import LEDGER, ask_provider, counted, use_pool
 
 PREFIX = os.environ["PREFIX"]
 RETRY_DELAY = timedelta(seconds=15)
@@ -147,6 +148,31 @@ if hasattr(stet, "task"):
         return [result.value if result.ok else result.error.message for result in results]
 
     services.append(letter)
+
+if hasattr(stet, "Retry"):
+    retry = stet.Retry(max_attempts=3, initial_interval=RETRY_DELAY, max_interval=RETRY_DELAY)
+    webhooks = stet.Service(f"{PREFIX}Webhooks", scope="none", retry=retry)
+
+    async def mark(context: stet.Context, request: dict[str, Any], _: stet.Failure) -> None:
+        async def work() -> None:
+            own_id = context.request().id
+            await counted(context, request["call"], "mark", lambda: asyncio.sleep(0, own_id))
+
+        await context.step("mark", work)
+
+    # Its sleep suspends the job, so a replay follows it.
+    @webhooks.handler(on_failure=mark, inactivity_timeout=timedelta(milliseconds=100))
+    async def deliver(context: stet.Context, request: dict[str, Any]) -> None:
+        call = request["call"]
+        deleted = Path(f"{LEDGER}.{call}.deleted")
+        if deleted.exists():
+            await counted(context, call, "read", lambda: ask_provider(call, 0, 1_000))
+        await step(context, call, "prepare")
+        deleted.touch()
+        await context.sleep(timedelta(seconds=1))
+        await counted(context, call, "read", lambda: ask_provider(call, 0, 1_000))
+
+    services.append(webhooks)
 
 app = restate.app(services)
 

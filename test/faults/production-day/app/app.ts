@@ -1,5 +1,6 @@
 // The handlers in TypeScript. Each deployment serves them under its own prefix.
 import { createHash } from "node:crypto";
+import { existsSync, writeFileSync } from "node:fs";
 import { createServer as createHttp1Server } from "node:http";
 import { createServer } from "node:http2";
 import process from "node:process";
@@ -9,7 +10,7 @@ import * as stet from "stet-library";
 import { prompts } from "./prompts.ts";
 import { askProvider, counted, usePool } from "./steps.ts";
 
-const { PREFIX, BIND_IP, PORT, SERVER, SHUTDOWN_SECONDS } = process.env;
+const { LEDGER, PREFIX, BIND_IP, PORT, SERVER, SHUTDOWN_SECONDS } = process.env;
 const RETRY_DELAY = { seconds: 15 };
 const RETRY_DELAYS = { initialRetryInterval: RETRY_DELAY, maxRetryInterval: RETRY_DELAY };
 
@@ -196,6 +197,36 @@ const studio = stet.service({
   },
 });
 
+/** The libraries of earlier builds, which have no `sendOptions`, refuse these options. */
+const defineWebhooks = () =>
+  stet.service({
+    name: `${PREFIX}Webhooks`,
+    scope: "none",
+    retry: { maxAttempts: 3, initialInterval: RETRY_DELAY, maxInterval: RETRY_DELAY },
+    handlers: {
+      deliver: stet.handler(
+        {
+          // Each wait then suspends the job, so a replay follows it.
+          options: { inactivityTimeout: 0 },
+          onFailure: (context, { call }: Input<object>) =>
+            context.step("mark", () =>
+              counted(context, call, "mark", async () => context.request().id),
+            ),
+        },
+        async (context, { call }: Input<object>) => {
+          const deleted = `${LEDGER}.${call}.deleted`;
+          const read = () => counted(context, call, "read", () => askProvider(call, 0, Infinity));
+          if (existsSync(deleted)) await read();
+          await step(context, call, "prepare");
+          writeFileSync(deleted, "");
+          await context.sleep(1_000);
+          await read();
+        },
+      ),
+    },
+  });
+const webhooks = "sendOptions" in stet ? [defineWebhooks()] : [];
+
 /** Few deployments have a schedule, since its calls break the silence in their partitions. */
 const isScheduled = PREFIX === "Ts" || PREFIX === "TsDial";
 /** The libraries of earlier builds lack the option `schedule`. */
@@ -207,7 +238,18 @@ const clock = restate.service({
   },
 });
 
-const services = [clock, shop, chat, counter, contract, assistant, studio, prompts, letter];
+const services = [
+  clock,
+  shop,
+  chat,
+  counter,
+  contract,
+  assistant,
+  studio,
+  prompts,
+  letter,
+  ...webhooks,
+];
 const endpoint = { services: services.filter(Boolean), logger: () => {} };
 if (SERVER === "serve") {
   const { serve } = await import("stet-library/serve");

@@ -172,7 +172,7 @@ def test_a_result_that_cannot_be_sent_repeats_no_work(stet_server: Server) -> No
     assert scene.reports == [(None, 1, True)]
 
 
-def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(
+def test_on_error_gets_a_wrong_input_but_no_cancellation_or_kill(
     stet_server: Server, caplog: pytest.LogCaptureFixture
 ) -> None:
     scene.script = lambda ctx: ctx.sleep(9 * HOUR)
@@ -185,7 +185,8 @@ def test_a_cancellation_a_kill_and_a_wrong_input_reach_no_hook(
 
     assert [failure_of(stet_server, call)[0] for call in calls] == [409, 409, 400]
     assert f"Bounded/job {calls[2].id}: The input" in caplog.text
-    assert (scene.errors, scene.failures) == ([], [])
+    assert (scene.reports, scene.failures) == ([(None, 1, True)], [])
+    assert scene.errors[0][1].invocation_id == calls[2].id
 
 
 def test_on_failure_has_the_tenant_key_and_input_of_its_job(stet_server: Server) -> None:
@@ -212,36 +213,52 @@ def test_on_failure_outlasts_the_bound_of_its_job(stet_server: Server) -> None:
     assert scene.reports[1:] == [("on_failure", number, False) for number in (1, 2, 3, 4)]
 
 
-def lose_output(server: Server, messages_before: int) -> None:
-    """Cuts the next response between the send to `on_failure` and the job's result."""
-    request("POST", f"{server.control}/faults", json.dumps({"interrupt": messages_before}).encode())
-
-
-def test_a_cut_after_the_send_to_on_failure_repeats_no_step(stet_server: Server) -> None:
-    action = Mock(side_effect=fail)
-    script = scene.script = Mock(side_effect=lambda ctx: ctx.step("mail", lambda: action()))
-    lose_output(stet_server, 3)
-
-    with pytest.raises(StetError, match="no mail"):
-        stet_server.call(once)
-
-    stet_server.advance(HOUR)
-    assert (script.call_count, action.call_count, len(scene.failures)) == (2, 1, 1)
-
-
-@pytest.mark.parametrize("replay", [fail, lambda: asyncio.sleep(0)], ids=["fails", "succeeds"])
-def test_after_that_cut_a_job_without_steps_can_end_only_with_the_same_failure(
-    stet_server: Server, replay: Callable[[], object]
+@pytest.mark.parametrize(("gone", "runs"), [(fail, 3), (refuse, 1)])
+def test_code_that_fails_before_a_recorded_step_is_bounded(
+    stet_server: Server, gone: Callable[[], None], runs: int
 ) -> None:
-    actions: list[Callable[[], object]] = [refuse, replay, refuse]
-    scene.script = lambda _: actions.pop(0)()
-    lose_output(stet_server, 1)
+    step, read = Mock(return_value=1), Mock(side_effect=gone)
 
-    with pytest.raises(StetError, match="no such order"):
-        stet_server.call(once)
+    async def script(ctx: stet.Context) -> None:
+        if step.called:
+            read()
+        await ctx.step("first", lambda: step())
+        await ctx.sleep(HOUR / 2)
+        await ctx.step("second", list)
 
-    stet_server.advance(HOUR)
-    assert (actions, len(scene.failures)) == ([], 1)
+    scene.script = script
+
+    _, message = failure_of(stet_server, stet_server.send(job, [7]))
+
+    assert (step.call_count, read.call_count) == (1, runs)
+    assert [(given, it.message) for given, it in scene.failures] == [([7], message)]
+    assert message in (MESSAGE, "no such order")
+
+
+def test_no_cut_parts_the_end_of_a_job_from_its_on_failure(stet_server: Server) -> None:
+    script = scene.script = Mock(side_effect=refuse)
+    request("POST", f"{stet_server.control}/faults", json.dumps({"interrupt": 1}).encode())
+
+    assert failure_of(stet_server, stet_server.send(once)) == (404, "no such order")
+    assert (script.call_count, len(scene.failures)) == (1, 1)
+
+
+def test_a_failed_step_has_its_traceback_in_the_journal_and_not_in_its_error(
+    stet_server: Server,
+) -> None:
+    async def script(ctx: stet.Context) -> object:
+        try:
+            return await ctx.step("mail", fail)
+        except stet.TerminalError as error:
+            return error.metadata or {}
+
+    scene.script = script
+
+    call = stet_server.send(once)
+
+    assert call.result() == {}
+    journal = request("GET", f"{stet_server.admin_url}/stet/invocations/{call.id}/journal")
+    assert "in fail" in str(journal)
 
 
 @pytest.mark.parametrize("hook", [fail, lambda *_: asyncio.sleep(3_600)], ids=["fails", "hangs"])

@@ -1,6 +1,7 @@
 /** An agent as a user writes it with `stet-library`. `library.ts` calls it and judges it. */
 import { createEndpointHandler, TerminalError } from "@restatedev/restate-sdk/fetch";
 import * as stet from "#libraries/handlers/index";
+import { webhook } from "./library-jobs.ts";
 
 export const SLOTS = 2;
 export const TICKS = 6;
@@ -122,9 +123,9 @@ const imports = stet.service({
   },
 });
 
-/** Its second argument is the `Outside`. */
+/** Its second argument is the `Outside`, and its third has the witnesses of the jobs. */
 export const serve = createEndpointHandler({
-  services: [agent, clock, catalog, importRow, imports],
+  services: [agent, clock, catalog, importRow, imports, webhook],
   bidirectional: true,
   logger: () => undefined,
 });

@@ -9,6 +9,7 @@ import { readBudgets } from "../rest.ts";
 import { RECOVERY_MS, type Run } from "../run.ts";
 import type { Use } from "../use-ledger.ts";
 import { beginFanOut, checkFanOut } from "./library-fan-out.ts";
+import { beginJobs, checkJobs, witnessesOf } from "./library-jobs.ts";
 import { checkSchedule, redeploySchedule } from "./library-schedule.ts";
 import { BUDGET, type Outside, type Report, SLOTS, serve } from "./library-service.ts";
 
@@ -45,7 +46,7 @@ export const LIBRARY: Feature = {
   configure(run) {
     const scene = new Scene(run);
     scenes.set(run, scene);
-    const served = (request: Request) => serve(request, scene);
+    const served = (request: Request) => serve(request, scene, witnessesOf(run));
     return {
       endpoint: {
         ...{ path: PATH, manifest: MANIFEST },
@@ -56,12 +57,18 @@ export const LIBRARY: Feature = {
   setUp: (run) => run.administer("POST /deployments", REGISTRATION),
   async traffic(run) {
     const chats = CHATS.map((chat) => sceneOf(run).begin(chat));
-    await Promise.all([...chats, redeploySchedule(run, REGISTRATION), beginFanOut(run)]);
+    await Promise.all([
+      ...chats,
+      redeploySchedule(run, REGISTRATION),
+      beginFanOut(run),
+      beginJobs(run),
+    ]);
   },
   async probe(run) {
     await sceneOf(run).finish();
     await run.settle(checkSchedule(run, REGISTRATION));
     await run.settle(checkFanOut(run));
+    await run.settle(checkJobs(run));
   },
   check: (run) => run.settle(sceneOf(run).check()),
 };

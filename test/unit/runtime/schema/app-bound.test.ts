@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
-import { countsForApp, findAppBoundProblems, findAppBounds } from "#runtime/schema/app-bound";
+import { findAppBoundProblems, findAppBounds } from "#runtime/schema/app-bound";
 import type { ServiceRevision } from "#runtime/schema/latest-services";
 import { findLimitScopes } from "#runtime/schema/limit-scopes";
+import { constantHandlerLimits } from "#runtime/schema/service-flow";
 import { stub } from "../../stub.ts";
 
 const bound = (text: string | undefined) => ({ "stet.app-concurrency": text });
@@ -44,9 +45,16 @@ test.each([
 });
 
 test.each([
-  ["status", false],
-  ["run_onFailure", true],
-  ["run_on_failure", true],
-])("a workflow's shared handler %s counts for its app: %s", (handler, counts) => {
-  expect(countsForApp({ serviceType: "workflow", handlerType: "shared", handler })).toBe(counts);
+  ["run_onFailure", {}, []],
+  ["mark", { "library.failure-of": "run" }, ["app.Flow/Flow.mark"]],
+])("a workflow's shared handler %s with %j counts for %j", (name, metadata, paths) => {
+  const handlers = [{ name, type: "shared", metadata }];
+  const bounds = findAppBounds([revisionOf("dp_1", "Flow", 1, "2")]);
+
+  const limits = constantHandlerLimits(
+    [stub({ name: "Flow", type: "workflow", options: {}, handlers })],
+    bounds,
+  );
+
+  expect(limits.map(({ path }) => path)).toEqual(paths);
 });

@@ -1,4 +1,5 @@
 // Whatever a handler sends and gets: its contents are encrypted, and come out as they went in.
+import { stub } from "../../stub.ts";
 import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import {
@@ -156,6 +157,7 @@ test("results of steps and errors of attempts are encrypted as well", () => {
     { kind: "fail-attempt", cause },
     { kind: "pause", cause },
     { kind: "fail", failure: failed },
+    { kind: "fail", failure: failed, onFailure: stub({ payload: bytes }) },
   ];
 
   const stored = encryption.events(events, { scope: "scope" });
