@@ -201,7 +201,7 @@ const FIRST_FORMATS = {
   compression: 7,
   /** A restart may have the id of the failed invocation, which it then replaces. */
   "reruns-under-key": 8,
-  /** A stored retry counts the failures whose delay the handler chose. A failure can start a call. */
+  /** A stored retry counts a handler's own failures, and a job's failure starts `onFailure`. */
   "own-failures": 8,
 } as const satisfies Record<string, number>;
 

@@ -1,6 +1,6 @@
 /**
- * `onFailure` runs as a call of its own, which starts when the job ends. In the job's own call, each of
- * its steps would replay the job, and so repeat all that the job does outside steps.
+ * `onFailure` runs as a call of its own, which starts when the job ends. In the job's own call,
+ * each of its steps would replay the job, and so repeat all that the job does outside steps.
  */
 import { Buffer } from "node:buffer";
 import type { Context, Serde, TerminalError } from "@restatedev/restate-sdk/fetch";
@@ -34,12 +34,12 @@ export interface FailedJob {
 
 export const FAILURE_SUFFIX = "_onFailure";
 
-/** Tells whether Stet takes a `JobFailure`. It does not until the upgrade from 0.6.0 is finished. */
+/** Tells whether Stet takes a `JobFailure`. It does once the upgrade from 0.6.0 is finished. */
 export function endsJobs(context: Context): boolean {
   return context.request().attemptHeaders.has("stet-failed-attempts");
 }
 
-/** Lets the handler's terminal error end the job and start `onFailure` at once, also in a replay. */
+/** Lets the terminal error end the job and start `onFailure` at once, also in a replay. */
 export function endJob(context: Context, onFailure: string | undefined): void {
   failByError(context, (failure) => {
     const job = onFailure && JSON_SERDE.serialize(failedJobOf(context, failure));

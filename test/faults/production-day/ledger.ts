@@ -4,7 +4,7 @@
  */
 import { openSync, readSync } from "node:fs";
 
-/** The handlers ask for this delay after each refusal, and for this many attempts of a bounded job. */
+/** The handlers ask for this delay after each refusal, and for this many attempts of a job. */
 const RETRY_DELAY_MS = 15_000;
 export const PAYMENT_ATTEMPTS = 3;
 /** A crash may keep a refusal from the log for this long, on busy cores. */

@@ -257,8 +257,8 @@ def test_a_failed_step_has_its_traceback_in_the_journal_and_not_in_its_error(
     call = stet_server.send(once)
 
     assert call.result() == {}
-    journal = request("GET", f"{stet_server.admin_url}/stet/invocations/{call.id}/journal")
-    assert "in fail" in str(journal)
+    journal = request("GET", f"{stet_server.admin}/stet/invocations/{call.id}/journal")
+    assert "in fail" in journal.text
 
 
 @pytest.mark.parametrize("hook", [fail, lambda *_: asyncio.sleep(3_600)], ids=["fails", "hangs"])
