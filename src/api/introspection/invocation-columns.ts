@@ -158,6 +158,11 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     "Order in which stet-library writes its journal",
     (row) => row.libraryOrder,
   ],
+  kept_random_seed: [
+    "text",
+    "Random seed that a rerun from a step has kept",
+    (row) => row.keptSeed,
+  ],
   trace_id: [
     "text",
     "OpenTelemetry trace that it belongs to",

@@ -26,7 +26,7 @@ export function encodeStateKeysAsJson(keys: readonly string[]): Uint8Array {
 }
 
 /** Returns the name of a signal. For an awakeable, that is the awakeable id. */
-export function nameOfSignal(id: InvocationId, signal: SignalId): string {
+export function nameOfSignal(id: InvocationId, signal: SignalId, rerunTag?: number): string {
   if (typeof signal === "string") return signal;
-  return signal === CANCEL_SIGNAL ? "cancel" : formatAwakeableId(id, signal);
+  return signal === CANCEL_SIGNAL ? "cancel" : formatAwakeableId(id, signal, rerunTag);
 }

@@ -167,6 +167,8 @@ export type JournalCommand =
       readonly kind: "send-signal";
       readonly targetId: InvocationId;
       readonly signal: SignalId;
+      /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
+      readonly rerunTag?: number | undefined;
       readonly result: NotificationResult;
     }
   | {

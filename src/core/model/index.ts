@@ -81,7 +81,13 @@ export {
 export { parseRate, printRate } from "./flow/rate-text.ts";
 export type { PartialRuleLimits, RuleLimits } from "./flow/rule-limits.ts";
 export type { AwakeableId } from "./ids/awakeable-id.ts";
-export { formatAwakeableId, parseAwakeableId } from "./ids/awakeable-id.ts";
+export {
+  awakeableIdPrefixOf,
+  formatAwakeableId,
+  parseAwakeableId,
+  rerunTagOf,
+  startIdOf,
+} from "./ids/awakeable-id.ts";
 export type { DeploymentId, InvocationId } from "./ids/id-types.ts";
 export {
   INVOCATION_ID_BYTES,
@@ -114,7 +120,7 @@ export {
   queueNumberOf,
 } from "./ids/queue-id.ts";
 export type { Uint64Halves } from "./ids/random-seed.ts";
-export { randomSeedOf } from "./ids/random-seed.ts";
+export { formatSeed, parseSeed, randomSeedOf } from "./ids/random-seed.ts";
 export {
   deploymentIdFromUlid,
   formatResourceId,

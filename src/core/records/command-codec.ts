@@ -216,6 +216,7 @@ const commandCodec: Codec<Command> = union<Command>({
     result: field(4, notificationResultCodec),
     ifOpen: optional(5, bool),
     checkedLength: optional(6, uint),
+    rerunTag: optional(7, uint),
     deduplicationId: optional(15, string),
   }),
   "cancel-invocation": variant(8, operation),

@@ -88,6 +88,7 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
     targetId: field(1, invocationIdCodec),
     signal: field(2, signalIdCodec),
     result: field(3, notificationResultCodec),
+    rerunTag: optional(4, uint),
   }),
   "attach-invocation": variant(15, { targetId: field(1, invocationIdCodec), completionId }),
   "get-invocation-output": variant(16, { targetId: field(1, invocationIdCodec), completionId }),

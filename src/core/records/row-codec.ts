@@ -336,6 +336,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     targetId: field(1, invocationIdCodec),
     signal: field(2, signalIdCodec),
     result: field(3, notificationResultCodec),
+    rerunTag: optional(4, uint),
   }),
   kill: variant(4, { targetId: field(1, invocationIdCodec) }),
   attach: variant(5, {

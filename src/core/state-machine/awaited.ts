@@ -9,6 +9,7 @@ import {
   type InvocationResult,
   type JournalEntry,
   NOTIFICATION_TYPES,
+  rerunTagOf,
   type SignalId,
   serviceInstanceKeyOf,
 } from "#core/model/index";
@@ -27,12 +28,28 @@ const LISTENER_PAGES_MAX = 64;
 export interface AwakeableOrPromise {
   readonly invocationId: InvocationId;
   readonly signal?: SignalId | undefined;
+  /** The tag in the awakeable's id. */
+  readonly rerunTag?: number | undefined;
   readonly promise?: string | undefined;
 }
 
 /**
+ * Returns whether an awakeable belongs to another run than the one that now has the invocation id.
+ * Named signals and cancellations address the id, and so whichever run has it.
+ */
+export function isForOtherRun(
+  state: PartitionState,
+  id: InvocationId,
+  { signal, rerunTag }: Pick<AwakeableOrPromise, "signal" | "rerunTag">,
+): boolean {
+  if (typeof signal !== "number" || signal === CANCEL_SIGNAL) return false;
+  const status = state.invocations.get(id);
+  return status !== undefined && rerunTag !== rerunTagOf(id, status.metadata);
+}
+
+/**
  * The state of an awakeable or promise. `unknown` means that the invocation has not started, or has
- * ended and was not retained.
+ * ended and was not retained, or that another run has its id.
  */
 export type AwakeableOrPromiseState = "open" | "answered" | "ended" | "unknown";
 
@@ -42,7 +59,7 @@ export function stateOfAwakeableOrPromise(
 ): AwakeableOrPromiseState {
   const { invocationId: id, signal, promise } = awaited;
   const status = state.invocations.get(id);
-  if (status === undefined) return "unknown";
+  if (status === undefined || isForOtherRun(state, id, awaited)) return "unknown";
   if (promise !== undefined) {
     const found = state.objects.promise(serviceInstanceKeyOf(status.metadata.target), promise);
     if (found?.result !== undefined) return "answered";
@@ -140,6 +157,7 @@ export function refusalOfAnswer(
   },
 ): PartitionReply | undefined {
   const { invocationId: id, ifOpen, checkedLength } = answer;
+  if (isForOtherRun(state, id, answer)) return { kind: "not-found" };
   if (checkedLength !== undefined && linkCallsOf(state, id, checkedLength).length > 0) {
     return { kind: "state-changed" };
   }

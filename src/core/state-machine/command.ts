@@ -220,6 +220,8 @@ export type Command =
       readonly kind: "append-signal";
       readonly invocationId: InvocationId;
       readonly signal: SignalId;
+      /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
+      readonly rerunTag?: number | undefined;
       readonly result: NotificationResult;
       /**
        * If true, the signal is refused if the invocation has ended or has already received it.

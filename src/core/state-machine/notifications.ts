@@ -39,8 +39,8 @@ export type Notification =
  *   suspended                           -> appended, resumed if the awaited future is resolved
  *   paused                              -> appended; resumed only by the cancel signal
  *
- * A completion that an earlier run with this id requested is dropped too. Signals cannot be
- * filtered like that: handlers choose their ids, and an awakeable id does not identify the run.
+ * A completion that an earlier run with this id requested is dropped too. For the answer
+ * to an awakeable, the caller checks `isForOtherRun`.
  *
  * @returns false if it was dropped
  */

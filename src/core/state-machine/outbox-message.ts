@@ -49,6 +49,8 @@ export type OutboxMessage =
       readonly kind: "signal";
       readonly targetId: InvocationId;
       readonly signal: SignalId;
+      /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
+      readonly rerunTag?: number | undefined;
       readonly result: NotificationResult;
     }
   | { readonly kind: "kill"; readonly targetId: InvocationId }

@@ -106,6 +106,8 @@ export interface AttemptInput {
    * from the invocation's id and creation time.
    */
   readonly randomSeed?: Uint64Halves | undefined;
+  /** The tag that the invocation's awakeable ids contain; see `rerunTagOf`. */
+  readonly rerunTag?: number | undefined;
   /**
    * The invocation id that the handler sees instead of the real one. A resent event keeps its first
    * id this way.

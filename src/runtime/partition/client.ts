@@ -58,6 +58,8 @@ export type PartitionRequest =
       readonly kind: "append-signal";
       readonly invocationId: InvocationId;
       readonly signal: SignalId;
+      /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
+      readonly rerunTag?: number | undefined;
       readonly result: NotificationResult;
       /**
        * If true, the result is delivered only if a handler can still receive it. Otherwise the
@@ -227,6 +229,8 @@ export interface InvocationRow {
   readonly idempotencyKey: string | undefined;
   readonly invokedBy: import("#core/model/index").InvokedBy;
   readonly restartedFrom: InvocationId | undefined;
+  /** The random seed that a restart from a step has kept, as 16 hexadecimal digits. */
+  readonly keptSeed?: string | undefined;
   /**
    * The invocation in the same call group (debounce, batch or singleton) whose result this
    * invocation got.

@@ -1,5 +1,6 @@
 import { displayStateOf, restateStatusOf } from "#core/journal/index";
 import {
+  formatSeed,
   type InvocationId,
   type InvocationMetadata,
   type InvocationStatus,
@@ -46,6 +47,7 @@ export function invocationRow(
     idempotencyKey: metadata.idempotencyKey,
     invokedBy: metadata.invokedBy,
     restartedFrom: metadata.restartedFrom,
+    keptSeed: metadata.randomSeed && formatSeed(metadata.randomSeed),
     answeredBy: metadata.flow?.group?.runId,
     traceParent: metadata.traceParent,
     completionResult: ended?.result.kind,

@@ -39,9 +39,13 @@ export interface RecordedCall {
   readonly deployment?: string | undefined;
   readonly idempotencyKey?: string | undefined;
   readonly limitKey?: string | undefined;
+  /** The tag that the call's awakeable ids contain; see `rerunTagOf`. */
+  readonly rerunTag?: number | undefined;
+  /** The random seed that a restart from a step has kept, if the cluster shows it. */
+  readonly randomSeed?: Uint64Halves | undefined;
   /**
-   * The random seeds of the calls that this call was restarted from. A restart from a step keeps
-   * the earlier call's random numbers.
+   * The random seeds of the calls that this call was restarted from, for a cluster that does not
+   * show `randomSeed`.
    */
   readonly earlierSeeds?: readonly Uint64Halves[] | undefined;
 }

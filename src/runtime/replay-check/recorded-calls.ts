@@ -6,7 +6,9 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
   parseInvocationId,
+  parseSeed,
   randomSeedOf,
+  rerunTagOf,
   type ServiceType,
   type SignalId,
   type Uint64Halves,
@@ -82,7 +84,7 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
 const STOPPED = ["backing-off", "paused", "completed"];
 /** The longest chain of restarts that is followed back. */
 const RESTARTS_MAX = 16;
-const ORDERS_PER_QUERY = 500;
+const DETAILS_PER_QUERY = 500;
 /** Journals are read in pages of about this size, since hex in JSON takes much more memory. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 /** Journals up to this size are read in batches, and larger ones individually. */
@@ -131,10 +133,12 @@ export async function findCallsToReplay(
       key: row.target_service_key,
       scope: row.scope,
     };
+    const createdAtMs = Date.parse(row.created_at);
     return {
       id: id.value,
       target,
-      createdAtMs: Date.parse(row.created_at),
+      createdAtMs,
+      rerunTag: rerunTagOf(row.id, { restartedFrom: row.restarted_from, createdAtMs }),
       protocolVersion: row.pinned_service_protocol_version,
       hasEnded: row.has_ended,
       isStopped: STOPPED.includes(row.status),
@@ -147,21 +151,32 @@ export async function findCallsToReplay(
   });
 }
 
-/** Returns the order in which `stet-library` has written each of these journals, by id. */
-export async function findLibraryOrders(
+/** What only Stet's own columns say about a call. */
+type StetDetails = Pick<RecordedCall, "libraryOrder" | "randomSeed">;
+
+interface StetColumns {
+  readonly id: string;
+  readonly library_order?: string;
+  readonly kept_random_seed?: string;
+}
+
+/** Returns the library's order and the kept random seed of each of these calls, by id. */
+export async function findStetDetails(
   ask: QueryRows,
   ids: readonly string[],
-): Promise<ReadonlyMap<string, string | undefined>> {
-  const orders = new Map<string, string | undefined>();
-  for (let from = 0; from < ids.length; from += ORDERS_PER_QUERY) {
-    const page = sqlListOf(ids.slice(from, from + ORDERS_PER_QUERY));
-    // The query names no columns, since Restate and Stet 0.5.0 lack `library_order`.
-    const rows = await ask<{ readonly id: string; readonly library_order?: string }>(
+): Promise<ReadonlyMap<string, StetDetails>> {
+  const details = new Map<string, StetDetails>();
+  for (let from = 0; from < ids.length; from += DETAILS_PER_QUERY) {
+    const page = sqlListOf(ids.slice(from, from + DETAILS_PER_QUERY));
+    // The query names no columns, since Restate and earlier versions of Stet lack these.
+    const rows = await ask<StetColumns>(
       `SELECT * FROM sys_invocation_status WHERE id IN (${page})`,
     );
-    for (const row of rows) orders.set(row.id, row.library_order);
+    for (const { id, library_order: libraryOrder, kept_random_seed: seed } of rows) {
+      details.set(id, { libraryOrder, randomSeed: seed ? parseSeed(seed) : undefined });
+    }
   }
-  return orders;
+  return details;
 }
 
 /** Returns the service of each of these calls, by id. Omits calls that this client cannot see. */

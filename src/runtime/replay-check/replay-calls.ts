@@ -9,8 +9,8 @@ import { failsOnOldCode, readOldCodeFailures } from "./old-failures.ts";
 import { hasRecordedStep, type RecordedCall } from "./recorded-call.ts";
 import {
   findCallsToReplay,
-  findLibraryOrders,
   findServicesOfCalls,
+  findStetDetails,
   JournalTooLong,
   type QueryRows,
   type ReplayCallSelection,
@@ -104,11 +104,11 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   const oneMore = { ...choice, count: choice.count + 1 };
   const found = choice.services.length === 0 ? [] : await findCallsToReplay(ask, oneMore);
   const chosen = found.slice(0, choice.count);
-  const orders = await findLibraryOrders(
+  const details = await findStetDetails(
     ask,
     chosen.map(({ id }) => id),
   );
-  const calls = chosen.map((call) => ({ ...call, libraryOrder: orders.get(call.id) }));
+  const calls = chosen.map((call) => ({ ...call, ...details.get(call.id) }));
   const draft = new ReplayReportBuilder();
   let done = 0;
   let hasFailed = false;

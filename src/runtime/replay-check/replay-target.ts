@@ -147,8 +147,9 @@ export class ReplayTarget {
       judgeReplay(call, (count, entries = call.entries) =>
         this.#run({ ...call, entries }, { count, version, randomSeed }),
       );
-    // The SQL tables do not show which seed a restarted call uses. Try each seed, and keep the
-    // replay that gets furthest.
+    if (call.randomSeed !== undefined) return await withSeed(call.randomSeed);
+    // Restate and earlier versions of Stet do not show which seed a restarted call uses. Try each
+    // seed, and keep the replay that gets furthest.
     let verdict = await withSeed();
     for (const seed of call.earlierSeeds ?? []) {
       if (verdict.kind === "same") break;
@@ -172,6 +173,7 @@ export class ReplayTarget {
       entries,
       createdAtMs,
       randomSeed,
+      rerunTag: call.rerunTag,
       limitKey,
       idempotencyKey,
       traceParent: undefined,

@@ -362,6 +362,7 @@ export class SchemaRegistry {
       contracts: this.#contracts,
       ...allowed,
       allowsWaits: this.#allowsWaits,
+      allowsReruns: () => this.#allows("reruns-under-key"),
       allowsLibraryOrder: () => this.#allows("library-orders"),
       onUnreadable,
     };

@@ -61,7 +61,10 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
 }
 
 interface SnapshotContext
-  extends Pick<SchemaView, "allowsFlow" | "allowsWaits" | "allowsLibraryOrder" | "onUnreadable"> {
+  extends Pick<
+    SchemaView,
+    "allowsFlow" | "allowsWaits" | "allowsReruns" | "allowsLibraryOrder" | "onUnreadable"
+  > {
   /**
    * Deployments that the node serves itself. Handlers can call them, but lists do not show them.
    */
@@ -81,6 +84,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly defaults: SchemaDefaults;
   readonly allowsFlow: (() => boolean) | undefined;
   readonly allowsWaits: (() => boolean) | undefined;
+  readonly allowsReruns: (() => boolean) | undefined;
   readonly allowsLibraryOrder: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
@@ -119,6 +123,7 @@ export class SchemaSnapshot implements SchemaView {
   ) {
     this.allowsFlow = context.allowsFlow;
     this.allowsWaits = context.allowsWaits;
+    this.allowsReruns = context.allowsReruns;
     this.allowsLibraryOrder = context.allowsLibraryOrder;
     this.onUnreadable = context.onUnreadable;
     this.contracts = context.contracts;

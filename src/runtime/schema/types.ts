@@ -158,6 +158,8 @@ export interface SchemaView {
    * leases for waiting calls. If omitted, it is assumed to.
    */
   readonly allowsWaits?: (() => boolean) | undefined;
+  /** Whether all nodes can store the tag of an awakeable id. If omitted, they are assumed to. */
+  readonly allowsReruns?: (() => boolean) | undefined;
   /** Whether all nodes can store a journal's order. If omitted, they are assumed to. */
   readonly allowsLibraryOrder?: (() => boolean) | undefined;
   /**

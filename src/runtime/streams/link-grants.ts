@@ -254,12 +254,19 @@ export function subjectOfLink(target: LinkTarget): LinkedWait {
   return { invocationId: parsed.value, signal: undefined, promise: undefined };
 }
 
+/** Returns the tag in the id of a link's awakeable, if it has one. */
+export function rerunTagOfLink(target: LinkTarget): number | undefined {
+  const id = "awakeable" in target ? parseAwakeableId(target.awakeable) : undefined;
+  return id?.ok ? id.value.rerunTag : undefined;
+}
+
 /**
  * Converts a link's grant to the form that gives a shorter URL. Returns it unchanged until all
- * nodes can read that form.
+ * nodes can read that form, and for the awakeable of a rerun, whose tag that form cannot hold.
  */
 export function toShortLinkGrant(grant: LinkGrant, format: number): LinkGrant {
   if (!formatAllows(format, "short-links")) return grant;
+  if (rerunTagOfLink(grant.target) !== undefined) return grant;
   const isWorkflow = "workflow" in grant.target || undefined;
   return { ...grant, target: { ...subjectOfLink(grant.target), isWorkflow } };
 }

@@ -53,7 +53,30 @@ const billing = restate.service({
   },
 });
 
-const services = [onboard, billing];
+/** By workflow key: the awakeable and the link that each run has sent out. */
+const asked = new Map<string, { readonly id: string; readonly link: string }[]>();
+const refund = restate.workflow({
+  name: "Refund",
+  handlers: {
+    run: async (context: restate.WorkflowContext) => {
+      context.set("receipt", context.rand.uuidv4());
+      await context.run("check", () => {});
+      const { id, promise } = context.awakeable<string>();
+      context.set("approval", id);
+      const { path: link } = await context.genericCall<object, { path: string }>({
+        service: "stet.links",
+        method: "resolve",
+        parameter: { awakeable: id, from_body: true, expires_in: "1d" },
+        inputSerde: restate.serde.json,
+        outputSerde: restate.serde.json,
+      });
+      await context.run("ask", () => void asked.get(context.key)?.push({ id, link }));
+      return await promise;
+    },
+  },
+});
+
+const services = [onboard, billing, refund];
 const deployment = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
 let folder: string;
 let node: NodeProcess;
@@ -141,6 +164,69 @@ describe("a workflow", () => {
     const refused = { printed: "", noted: expect.stringContaining("It has succeeded") };
     expect(await stet(`invocations rerun ${id}`)).toMatchObject(refused);
     expect((await post(`${node.admin}/stet/invocations/${id}/rerun`)).status).toBe(422);
+  });
+});
+
+describe("a workflow that was killed while it waited for an approval", () => {
+  async function killed(key: string) {
+    asked.set(key, []);
+    const { id } = await ingress(`send/Refund/${key}/run`);
+    const old = await request(id, key, 0);
+    await stet(`invocations kill ${id}`);
+    return { id, old };
+  }
+
+  async function request(id: string, key: string, index: number) {
+    await expect.poll(() => asked.get(key)?.[index], PATIENTLY).toBeDefined();
+    const sent = asked.get(key)?.[index] as { id: string; link: string };
+    const view = async () => (await fetch(`${node.admin}/stet/invocations/${id}`)).json();
+    await expect.poll(view, PATIENTLY).toMatchObject({ waiting_for: [{ awakeable: sent.id }] });
+    return sent;
+  }
+
+  test.for([
+    ["id", ""],
+    ["link", "--step check --force"],
+    ["command", ""],
+  ] as const)("takes only the rerun's own answer, by %s %s", async ([way, flags]) => {
+    const { id, old } = await killed(way);
+    await stet(`invocations rerun ${id} ${flags}`);
+    const own = await request(id, way, 1);
+    const resolve = (awakeable: string, value: string) =>
+      post(`${node.ingress}/restate/awakeables/${awakeable}/resolve`, value);
+
+    expect((await resolve(old.id, "late")).status).toBe(202);
+    expect((await post(`${node.ingress}${old.link}`, "late")).status).toBe(404);
+    expect((await stet(`resolve ${old.id} "late"`)).noted).toContain("a rerun has replaced");
+    if (way === "id") await resolve(own.id, "yes");
+    else if (way === "link") await post(`${node.ingress}${own.link}`, "yes");
+    else await stet(`resolve ${id} "yes"`);
+
+    expect(await (await fetch(`${node.ingress}/restate/attach/${id}`)).json()).toBe("yes");
+  });
+
+  test("passes a replay check after a rerun from a step", async () => {
+    const { id } = await killed("replayed");
+    await stet(`invocations rerun ${id} --step check --force`);
+    await request(id, "replayed", 1);
+    const url = `http://127.0.0.1:${(deployment.address() as AddressInfo).port}`;
+
+    const checked = await runCommand(`replay --deployment ${url} --invocation ${id}`, {
+      variables: { RESTATE_ADMIN_URL: node.admin },
+    });
+
+    expect(checked).toMatchObject({ exitCode: 0 });
+  });
+
+  test("keeps no step that contains the old awakeable's id", async () => {
+    const { id } = await killed("kept");
+
+    // Step 4 is the write of the id, and step 5 makes the link.
+    const { noted } = await stet(`invocations rerun ${id} --step 5 --force`);
+
+    expect(noted).toContain("contains the id of one of its awakeables");
+    await stet(`invocations rerun ${id} --step 4 --force`);
+    await request(id, "kept", 1);
   });
 });
 

@@ -2,7 +2,6 @@ import Long from "long";
 import {
   COMMAND_TYPES,
   decodeNotification,
-  formatAwakeableId,
   type InvocationId,
   isNotificationType,
   type NotificationResult,
@@ -81,6 +80,7 @@ export class SimAttempt implements HandlerRunner {
   #commandIndex = 0;
   #completionId = 0;
   #awakeables = 0;
+  #startId: Uint8Array = new Uint8Array();
   #state = new Map<string, Uint8Array>();
   #isStatePartial = false;
   readonly #completions = new Map<number, Arrived>();
@@ -293,7 +293,10 @@ export class SimAttempt implements HandlerRunner {
   awakeable(): { readonly id: string; readonly awaited: Awaited } {
     const index = FIRST_AWAKEABLE + this.#awakeables++;
     const awaited = { kind: "signal", id: index } as const;
-    return { id: formatAwakeableId(this.invocationId, index), awaited };
+    // As in the SDKs, the id consists of the bytes from the Start message and the index.
+    const bytes = Buffer.concat([this.#startId, Buffer.alloc(4)]);
+    bytes.writeUInt32BE(index, this.#startId.length);
+    return { id: `sign_1${bytes.toString("base64url")}`, awaited };
   }
 
   async resolveAwakeable(awakeableId: string, value: unknown): Promise<void> {
@@ -446,6 +449,7 @@ export class SimAttempt implements HandlerRunner {
     if (type !== CONTROL_TYPES.start) throw new Error("A stream starts with Start");
     const start = restate.StartMessage.decode(body);
     this.invocationId = start.debugId as InvocationId;
+    this.#startId = Uint8Array.from(start.id);
     this.key = start.key;
     this.#known = start.knownEntries;
     this.#isStatePartial = start.partialState;

@@ -34,6 +34,7 @@ const OF_BURST = [
 /** The multiples of this seed have all features. */
 const FULL_EVERY = 100;
 const DAY_MS = 86_400_000;
+const SERVICE_TYPES: Record<string, string> = { Carts: "VIRTUAL_OBJECT", Approvals: "WORKFLOW" };
 
 /** What a seed has drawn: features, rules, services and calls. It follows from the seed alone. */
 export class Plan {
@@ -135,7 +136,7 @@ export class Plan {
   /** The entries of the manifest. */
   get services() {
     return Array.from(this.#services, ([name, { metadata, handlers }]) => ({
-      ...{ name, metadata, ty: name === "Carts" ? "VIRTUAL_OBJECT" : "SERVICE" },
+      ...{ name, metadata, ty: SERVICE_TYPES[name] ?? "SERVICE" },
       handlers: Array.from(handlers, ([handler, { metadata: own, options }]) => ({
         ...{ name: handler, metadata: own, ...options },
         ...("stet.tool.once" in own && {

@@ -1,6 +1,12 @@
 import { z } from "zod";
 import type { CompleteStepReply, InvocationView } from "#core/api-types/views";
-import { type InvocationId, type InvocationResult, parseAwakeableId } from "#core/model/index";
+import {
+  formatAwakeableId,
+  type InvocationId,
+  type InvocationResult,
+  parseAwakeableId,
+  rerunTagOf,
+} from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -67,7 +73,7 @@ export const completeWaitRoute = route({
     }
     const completed = chosen(body, view);
     if ("awakeable" in completed)
-      await completeAwakeable(id, completed.awakeable, result, services);
+      await completeAwakeable(view, completed.awakeable, result, services);
     else await completePromise(view, completed.promise, result, services);
     const json: CompleteStepReply = { completed };
     return { status: 200, json };
@@ -130,19 +136,23 @@ function explainChoice(
 }
 
 async function completeAwakeable(
-  id: InvocationId,
+  { id, restarted_from, created_at }: InvocationView,
   awakeable: string,
   result: InvocationResult,
   services: Pick<AdminServices, "partitions" | "inspection" | "format">,
 ): Promise<void> {
   const parsed = parseAwakeableId(awakeable);
   if (!parsed.ok) throw invalidField("awakeable", parsed.error);
-  const { invocationId, index: signal } = parsed.value;
+  const { invocationId, index: signal, rerunTag } = parsed.value;
   if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
+  const run = { restartedFrom: restarted_from ?? undefined, createdAtMs: Date.parse(created_at) };
+  if (rerunTag !== rerunTagOf(id, run)) throw otherRunError(awakeable);
   // During an upgrade, skip the check for an existing result: a leader that runs the previous
   // version cannot answer queries for journal steps.
   const mayAsk = formatAllows(services.format(), "given-results");
-  const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
+  // The journal names an awakeable without its tag.
+  const step = formatAwakeableId(invocationId, signal);
+  const steps = mayAsk ? await findSteps(services, { id: invocationId, step }) : [];
   const first = steps.find(({ kind }) => kind === "signal");
   if (first !== undefined) {
     // Succeed if the awakeable already has the same result, since a client that missed the response
@@ -153,7 +163,16 @@ async function completeAwakeable(
     const message = `The awakeable '${awakeable}' has a result, which stays`;
     throw new AdminError("INVOCATION_CONFLICT", message);
   }
-  await services.partitions.request(id, { kind: "append-signal", invocationId, signal, result });
+  const request = { kind: "append-signal", invocationId, signal, rerunTag, result } as const;
+  const reply = await services.partitions.request(invocationId, request);
+  if (reply.kind === "not-found") throw otherRunError(awakeable);
+}
+
+function otherRunError(awakeable: string): AdminError {
+  const message =
+    `The awakeable '${awakeable}' belongs to a run that a rerun has replaced. ` +
+    "To answer what the new run waits for, name only the invocation";
+  return new AdminError("INVOCATION_CONFLICT", message);
 }
 
 async function completePromise(

@@ -11,6 +11,7 @@ import {
   type InvocationStatus,
   isInvocationlessService,
   queueIdOf,
+  rerunTagOf,
   streamIdOf,
 } from "#core/model/index";
 import { stripStreamScopePrefix } from "#runtime/calls/inherited-scope";
@@ -155,7 +156,8 @@ function awaited(
     });
     if (isOver) return NOTHING;
     signalCount = open.length;
-    for (const signal of open.slice(0, WAITS_MAX)) waitingFor.push(waitForSignal(id, signal));
+    for (const signal of open.slice(0, WAITS_MAX))
+      waitingFor.push(waitForSignal(inspected, signal));
   }
   for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
     const permit = permits.find(({ completionId }) => reader.waitingFor(completionId) === step);
@@ -190,8 +192,8 @@ function needsOne({ combinator, completions, signals, namedSignals, nested }: Fu
   return !combinator.startsWith("all-");
 }
 
-function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
-  const name = nameOfSignal(id, signal);
+function waitForSignal({ id, status }: InspectedInvocation, signal: number | string): WaitingFor {
+  const name = nameOfSignal(id, signal, rerunTagOf(id, status.metadata));
   const fields = { since: null, step_index: null };
   return typeof signal === "string"
     ? { kind: "signal", signal: name, ...fields }

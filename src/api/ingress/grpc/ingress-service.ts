@@ -153,10 +153,10 @@ async function completeAwakeable(method: BuiltInMethodRequest): Promise<UnaryRes
   // Report success without doing anything for an awakeable id in the legacy format: no running
   // invocation can be waiting for such an id.
   if (parsed.value.kind === "legacy") return EMPTY_OK_RESPONSE;
-  const { invocationId, index: signal } = parsed.value;
+  const { invocationId, index: signal, rerunTag } = parsed.value;
   await sendPartitionRequest(
     method,
-    { kind: "append-signal", invocationId, signal, result },
+    { kind: "append-signal", invocationId, signal, rerunTag, result },
     "complete",
   );
   return EMPTY_OK_RESPONSE;

@@ -54,9 +54,9 @@ function complete(
   // Respond with 202 to an awakeable id in the legacy format, as to any unknown id, and do nothing.
   // Only invocations on unsupported protocol versions could wait for such an id.
   if (id.kind === "legacy") return accepted;
-  const { invocationId, index } = id;
+  const { invocationId, index: signal, rerunTag } = id;
   return partitions
-    .request(invocationId, { kind: "append-signal", invocationId, signal: index, result })
+    .request(invocationId, { kind: "append-signal", invocationId, signal, rerunTag, result })
     .then(
       () => accepted,
       (error: unknown) => rethrowAsIngressError(error, "complete"),

@@ -13,7 +13,7 @@ import {
 } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import { digestOfResult, type LinkStatus } from "#runtime/partition/inspection/link-query";
-import { linkTargetName, subjectOfLink } from "#runtime/streams/link-grants";
+import { linkTargetName, rerunTagOfLink, subjectOfLink } from "#runtime/streams/link-grants";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
@@ -154,7 +154,7 @@ async function inspect(
   digest?: string,
 ): Promise<LinkStatus> {
   const linkStatus = await links
-    .inspect({ ...subject, digest })
+    .inspect({ ...subject, rerunTag: rerunTagOfLink(grant.target), digest })
     .catch((error: unknown) => rethrowAsIngressError(error, "read"));
   const { state, createdAtMs = 0, scope } = linkStatus;
   if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
@@ -213,7 +213,12 @@ function submit(
   const common = { invocationId, result, ifOpen: true };
   const command =
     promise === undefined
-      ? ({ kind: "append-signal", ...common, signal } as const)
+      ? ({
+          kind: "append-signal",
+          ...common,
+          signal,
+          rerunTag: rerunTagOfLink(grant.target),
+        } as const)
       : ({
           kind: "complete-promise",
           ...common,

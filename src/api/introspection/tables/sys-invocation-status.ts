@@ -13,7 +13,7 @@ export const sysInvocationStatus = table({
     journal_size journal_commands_size created_at created_using_restate_version modified_at
     inboxed_at scheduled_at scheduled_start_at running_at completed_at completion_retention
     journal_retention suspended_waiting_for_completions suspended_waiting_for_signals
-    suspended_waiting_future_json library_order
+    suspended_waiting_future_json library_order kept_random_seed
   `),
   pushed: {
     invocationId: "id",

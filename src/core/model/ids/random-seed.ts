@@ -26,3 +26,13 @@ export function randomSeedOf(idBytes: Uint8Array, createdAtMs: number): Uint64Ha
   xxh3Into(scratch, WHOLE, OUTPUT);
   return { high: view.getUint32(0), low: view.getUint32(4) };
 }
+
+/** Formats a seed as 16 hexadecimal digits. */
+export function formatSeed({ high, low }: Uint64Halves): string {
+  return [high, low].map((half) => half.toString(16).padStart(8, "0")).join("");
+}
+
+/** Parses what `formatSeed` returns. */
+export function parseSeed(text: string): Uint64Halves {
+  return { high: Number.parseInt(text.slice(0, 8), 16), low: Number.parseInt(text.slice(8), 16) };
+}

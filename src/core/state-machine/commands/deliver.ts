@@ -10,6 +10,7 @@ import {
   SCHEDULE_RESULT_TYPE,
 } from "#core/model/index";
 import { acceptRequest, attachToInvocation } from "../accept-request.ts";
+import { isForOtherRun } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import { applyTicketMessage } from "../flow-control/ticket-responses.ts";
@@ -69,7 +70,9 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
     case "signal": {
       const { targetId, signal, result } = message;
       if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
-      else appendNotification(turn, targetId, { kind: "signal", signal, result });
+      else if (!isForOtherRun(turn.state, targetId, message)) {
+        appendNotification(turn, targetId, { kind: "signal", signal, result });
+      }
       return;
     }
     case "kill":

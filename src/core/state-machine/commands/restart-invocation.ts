@@ -114,14 +114,16 @@ function restartedMetadata(
   old: InvocationMetadata,
 ): InvocationMetadata {
   const { invocationId, newInvocationId, from, flow } = command;
+  const keepsKey = newInvocationId === invocationId;
   return {
     ...groupMetadataForRestart(flow === undefined ? old : { ...old, flow, seat: undefined }),
-    idempotencyKey: newInvocationId === invocationId ? old.idempotencyKey : undefined,
+    idempotencyKey: keepsKey ? old.idempotencyKey : undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },
     // An event keeps the id of its first delivery, however often it is sent again.
     restartedFrom: (isEventService(old.target.service) && old.restartedFrom) || invocationId,
-    createdAtMs: turn.nowMs,
+    // The time is also the tag of a rerun under its key, so it must differ from the old run's.
+    createdAtMs: keepsKey ? Math.max(turn.nowMs, old.createdAtMs + 1) : turn.nowMs,
     incarnation: turn.logIndex,
     randomSeed: from > 0 ? seedOf(invocationId, old) : undefined,
     executionTimeMs: undefined,
@@ -129,6 +131,7 @@ function restartedMetadata(
     hasClaims: undefined,
     streams: undefined,
     inputBytes: undefined,
+    restrictedSignalMax: keepsKey && from === 0 ? undefined : old.restrictedSignalMax,
     // Clear `isExpiry`, so that a restarted `stet.on-expiry` call does not expire the object. Its
     // replayed steps may have seen other state, or renewed the object with a write.
     isExpiry: undefined,

@@ -9,10 +9,10 @@ import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 export function applySendSignal(
   turn: Turn,
   issuer: CommandIssuer,
-  { targetId, signal, result }: JournalCommandOf<"send-signal">,
+  { targetId, signal, rerunTag, result }: JournalCommandOf<"send-signal">,
 ): void {
   if (signal === CANCEL_SIGNAL) cancelLatePermitRequest(turn, issuer, targetId);
-  send(turn, { kind: "signal", targetId, signal, result });
+  send(turn, { kind: "signal", targetId, signal, rerunTag, result });
 }
 
 /** Completes the command with the result of another invocation, once that has ended. */

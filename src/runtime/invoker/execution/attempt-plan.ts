@@ -9,6 +9,7 @@ import {
   NOTIFICATION_TYPES,
   randomSeedOf,
   splitJsonList,
+  startIdOf,
   writeInvocationId,
 } from "#core/model/index";
 import type { ScopeRule } from "#core/model/services/calling-handler";
@@ -246,7 +247,7 @@ export function encodeReplay(
   const lastEntryMs = long?.lastEntryAtMs ?? entries.at(-1)?.appendedAtMs ?? details.nowMs;
   writeInvocationId(invocationId, idBytes, 0);
   const start = encodeStartFrame({
-    id: idBytes,
+    id: input.rerunTag === undefined ? idBytes : startIdOf(invocationId, input.rerunTag),
     debugId: input.shownId ?? invocationId,
     knownEntries: long?.length ?? entries.length,
     state: state.entries,

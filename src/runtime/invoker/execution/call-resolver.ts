@@ -106,7 +106,7 @@ export class CallResolver {
       case "send-signal":
         return resolveSignal(command);
       case "complete-awakeable":
-        return resolveAwakeable(command);
+        return resolveAwakeable(command, this.#options.schema());
       case "attach-invocation":
       case "get-invocation-output":
         return resolveAttach(command, this.#options.schema(), caller);
@@ -351,15 +351,20 @@ function resolveSignal(
 
 function resolveAwakeable(
   command: Extract<WireCommand, { readonly kind: "complete-awakeable" }>,
+  schema: SchemaView,
 ): ResolvedCommand {
   const awakeable = parseAwakeableId(command.awakeableId);
   if (!awakeable.ok) return refused(badField("awakeable_id", awakeable.error));
-  const { kind, invocationId, index } = awakeable.value;
+  const { kind, invocationId, index, rerunTag } = awakeable.value;
+  // Nodes of earlier versions would drop the tag from the record, and no run has one before then.
+  if (rerunTag !== undefined && schema.allowsReruns?.() === false) {
+    return refused(badField("awakeable_id", "bad length"));
+  }
   // Only record the command: an awakeable id in the legacy format belongs to an invocation that is
   // too old to exist in this cluster.
   if (kind === "legacy") return accepted({ kind: "record-only" });
   const { result } = command;
-  return accepted({ kind: "send-signal", targetId: invocationId, signal: index, result });
+  return accepted({ kind: "send-signal", targetId: invocationId, signal: index, rerunTag, result });
 }
 
 function badField(field: string, reason: string): CommandRefusal {

@@ -14,6 +14,8 @@ import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./l
 import { type LinkSearch, searchLinks } from "./link-search.ts";
 
 export interface LinkStatusRequest extends LinkedWait {
+  /** The tag in the awakeable's id. */
+  readonly rerunTag?: number | undefined;
   /**
    * `digestOfResult` of the result submitted through the link. If set, the leader computes
    * `isRepeat`.
@@ -52,6 +54,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
       // Version 0.5.0 uses the number 5 here, and 7 in the answer.
       digest: optional(6, string),
       searches: optional(7, bool),
+      rerunTag: optional(8, uint),
     }),
     answer: message({
       state: field(1, stringEnum("open", "answered", "ended", "unknown")),

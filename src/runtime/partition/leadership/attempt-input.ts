@@ -6,6 +6,7 @@ import {
   type InvocationId,
   type InvokedStatus,
   isEventService,
+  rerunTagOf,
   serviceInstanceKeyOf,
   shortenText,
 } from "#core/model/index";
@@ -104,6 +105,7 @@ export function readAttemptInput(
     group: metadata.flow?.group,
     user: metadata.flow?.user,
     randomSeed: metadata.randomSeed,
+    rerunTag: rerunTagOf(id, metadata),
     shownId:
       metadata.restartedFrom && isEventService(metadata.target.service)
         ? metadata.restartedFrom

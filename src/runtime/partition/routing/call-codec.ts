@@ -138,6 +138,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     result: field(3, notificationResultCodec),
     ifOpen: optional(4, bool),
     checkedLength: optional(5, uint),
+    rerunTag: optional(6, uint),
   }),
   "cancel-invocation": variant(5, target),
   "kill-invocation": variant(6, target),

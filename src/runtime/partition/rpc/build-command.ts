@@ -22,6 +22,7 @@ import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildPutSchedule, buildScheduleChange } from "./build-schedule-command.ts";
+import { keepsAwakeableId } from "./kept-awakeables.ts";
 import { findOpenPermits } from "./open-permits.ts";
 import { findOpenStreamWriters } from "./open-writers.ts";
 import type { ReadRequest } from "./read-reply.ts";
@@ -192,6 +193,7 @@ function buildRestart(
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
   const builtIn = from > 0 && formatAllows(context.format, "streams") ? context.builtIn : undefined;
   const open = context.read((state) => ({
+    isRefused: keepsKey === true && keepsAwakeableId(state, invocationId, from),
     permits: mayHavePermits ? findOpenPermits(state, request) : [],
     writers:
       builtIn === undefined ? [] : findOpenStreamWriters(state, request, { builtIn, schema }),
@@ -219,8 +221,14 @@ function buildRestart(
       ...(writers.length > 0 && { writers: writers.map(encrypt) }),
       ...origin,
     });
-  return open instanceof Promise ? open.then(build) : build(open);
+  const decide = (found: Awaited<typeof open>) =>
+    found.isRefused ? UNSUPPORTED_RESTART : build(found);
+  return open instanceof Promise ? open.then(decide) : decide(open);
 }
+
+const UNSUPPORTED_RESTART: BuiltCommand = {
+  reply: { kind: "refused", reason: { kind: "unsupported-restart" } },
+};
 
 const DEPLOYMENT_NOT_FOUND: BuiltCommand = {
   reply: { kind: "refused", reason: { kind: "deployment-not-found" } },

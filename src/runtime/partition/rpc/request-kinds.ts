@@ -135,7 +135,10 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     "append-signal": {
       ...CHANGE,
       contents: encryptSignal,
-      format: ({ ifOpen }) => (ifOpen ? LINKS : undefined),
+      format: ({ ifOpen, rerunTag }) => {
+        if (rerunTag !== undefined) return UNDER_KEY;
+        return ifOpen ? LINKS : undefined;
+      },
       isHeld: true,
     },
     "cancel-invocation": PLAIN_CHANGE,

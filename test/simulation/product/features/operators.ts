@@ -7,6 +7,7 @@ import { type Call, jobOf, type Operation } from "../job.ts";
 import { TRAFFIC_MS } from "../plan.ts";
 import { awaitRest, unfinished } from "../rest.ts";
 import type { Run } from "../run.ts";
+import { playReruns, prepareReruns, rerunHandlers } from "./reruns.ts";
 
 const INCIDENT_RATE = "2/1s";
 
@@ -51,7 +52,10 @@ export const OPERATOR_FEATURES: readonly Feature[] = [
     name: "restart",
     needs: ["failures"],
     shape: { oneIn: 2 },
+    prepare: prepareReruns,
+    handlers: rerunHandlers,
     async probe(run) {
+      await playReruns(run);
       await awaitRest(run, "before restarts");
       for (const call of run.callsWith("restart")) {
         const hasFailed = call.outcome?.status === 422 || call.outcome?.status === 409;

@@ -209,6 +209,56 @@ describe("restart as new", () => {
     },
   );
 
+  describe("under the same id, twice in one millisecond,", () => {
+    async function rerunTwice() {
+      const partition = await TestPartition.open();
+      await partition.apply(invoke(id, { target: workflowTarget() }));
+      const tags: (number | undefined)[] = [undefined];
+      const { nowMs } = partition;
+      for (const _ of [1, 2]) {
+        await partition.attempt(id, PIN);
+        await partition.apply({ kind: "kill-invocation", invocationId: id, requestId: undefined });
+        partition.nowMs = nowMs;
+        await partition.apply({ ...restart, newInvocationId: id, from: 0 });
+        tags.push((await partition.invocation(id))?.metadata.createdAtMs);
+      }
+      await partition.apply(invoke(local("sender")));
+      return { partition, tags };
+    }
+    const result = { kind: "void" } as const;
+
+    test.each([
+      [17, 0, 1],
+      [17, 1, 1],
+      [17, 2, 2],
+      ["named", 0, 2],
+      [1, 0, 2],
+    ])("with signal %s for run %i has %i entries", async (signal, number, length) => {
+      for (const isFromHandler of [true, false]) {
+        const { partition, tags } = await rerunTwice();
+        const answer = { signal, rerunTag: tags[number], result };
+
+        if (isFromHandler) {
+          const sent = command({ kind: "send-signal", targetId: id, ...answer });
+          await partition.attempt(local("sender"), PIN, sent);
+        } else {
+          const of = { invocationId: id, requestId: undefined };
+          await partition.apply({ kind: "append-signal", ...of, ...answer });
+        }
+
+        expect(await partition.journal(id)).toHaveLength(length);
+      }
+    });
+
+    test("takes no tagged answer before format 8", () => {
+      const answer = { invocationId: id, signal: 17, rerunTag: 1, result };
+      const request = { kind: "append-signal", ...answer } as const;
+
+      expect(() => requireFormatForRequest(request, 7)).toThrow("finish-upgrade");
+      expect(() => requireFormatForRequest(request, 8)).not.toThrow();
+    });
+  });
+
   test("under the same id needs format 8", () => {
     const request = { ...restart, from: 0, deployment: restart.pinChange, keepsKey: true };
 

@@ -167,6 +167,18 @@ describe("signals and awakeables", () => {
     });
   });
 
+  test.each([true, false])("of a rerun keep their tag, if the format allows it: %s", (allows) => {
+    const schema = Object.assign(new FakeSchema(), { allowsReruns: () => allows });
+    const resolver = new CallResolver(stub({ schema: () => schema }));
+    const rerunTag = 2 ** 47 + 2 ** 31 + 5;
+    const awakeableId = formatAwakeableId(TARGET_ID, 17, rerunTag);
+
+    const resolved = resolver.resolve({ kind: "complete-awakeable", awakeableId, result }, CALLER);
+
+    const command = { targetId: TARGET_ID, signal: 17, rerunTag };
+    expect(resolved).toMatchObject(allows ? { ok: true, command } : { ok: false });
+  });
+
   test("of invocations before our time complete nothing", () => {
     const awakeableId = formatAwakeableId(TARGET_ID, 3).replace("sign", "prom");
 
