@@ -68,7 +68,9 @@ export function buildWaitsFeatureRule(
   format: number,
   released: Iterable<string> = [],
 ): PartitionRule {
-  const handlerLimits = constantHandlerLimits(schema.callableServices(), schema.appBounds);
+  // In an earlier format no call could pass the bound, so only each node holds an app to it.
+  const bounds = formatAllows(format, "app-bounds") ? schema.appBounds : new Map();
+  const handlerLimits = constantHandlerLimits(schema.callableServices(), bounds);
   return {
     kind: "waits",
     handlerLimits,

@@ -17,6 +17,9 @@ const MAIL_HANDLERS = [
   { name: "bounce" },
   { name: "once", retryPolicyMaxAttempts: 1, retryPolicyOnMaxAttempts: "KILL" },
   { name: "long" },
+  { name: "waiter" },
+  { name: "many" },
+  { name: "single", metadata: { "stet.concurrency": "1" } },
 ];
 const TEAM_HANDLERS = [
   { name: "sync", ty: "EXCLUSIVE" },
@@ -33,6 +36,7 @@ class App {
   readonly done: unknown[] = [];
   workMs = 10 * SECOND;
   busyMax = 0;
+  waitersEnded = 0;
   /** The host cuts each response after this time. */
   timeoutMs: number | undefined;
   #busy = 0;
@@ -110,7 +114,28 @@ class App {
       for (const handler of ["send", "rated"])
         await attempt.value(await attempt.call({ service: "Mail", handler }, input));
     };
+    /** It waits at the ingress for the first of these targets, which gets the others. */
+    const waiter: Handler = async (_, input) => {
+      const [target, ...rest] = input as string[];
+      const request = (method: "GET" | "POST", path: string, json?: unknown) =>
+        this.bank.caller().request({ port: "ingress", method, path, json });
+      this.busyMax = Math.max(this.busyMax, ++this.#busy);
+      const { headers } = await request("POST", `/${target}`, rest);
+      if (target?.endsWith("/send"))
+        await request("GET", `/restate/attach/${headers.get("x-restate-id")}`);
+      this.#busy--;
+      this.waitersEnded++;
+    };
+    const many: Handler = async (attempt, input) => {
+      const calls = [];
+      for (let at = 0; at < 12; at++)
+        calls.push(await attempt.call({ service: "Mail", handler: "send" }, input));
+      for (const call of calls) await attempt.value(call);
+    };
     return new Map<string, Handler>([
+      ["Mail/waiter", waiter],
+      ["Mail/many", many],
+      ["Mail/single", work],
       ["Mail/send", work],
       ["Mail/rated", work],
       ["Mail/parent", parent],
@@ -193,6 +218,57 @@ test.each(["REQUEST_RESPONSE", "BIDI_STREAM"])(
     expect(app.done).toHaveLength(12);
   },
 );
+
+test.each([
+  [1, "a job with its own limit", ["Mail/rated"]],
+  [1, "a job that calls others through its context", ["Mail/parent/send"]],
+  [1, "an object whose key a queued call holds", ["Team/a/sync/send"]],
+  [1, "a job whose only slot a queued call holds", ["Mail/single/send"]],
+  [3, "a chain of their own kind", ["Mail/waiter/send", "Mail/waiter/send", "Mail/send/send"]],
+])("on %i nodes, jobs end that wait at the ingress for %s", async (machines, _, chain) => {
+  const app = await App.start(machines);
+  const first = chain[0] as string;
+  // Two jobs hold the slots while the backlog arrives.
+  await app.send("Mail/send", 2);
+  await app.bank.world.runFor(SECOND);
+  app.workMs = 100;
+  for (let at = 0; at < 6; at++) await app.ask("POST", "/Mail/waiter/send", chain);
+  await app.bank.world.runFor(9 * SECOND);
+  if (/sync|single/.test(first)) await app.send(first.replace(/\/send$/, ""), 3);
+
+  await app.bank.world.runFor(20 * SECOND);
+
+  expect(app.waitersEnded).toBe(6 * chain.length);
+  expect(app.busyMax).toBeLessThanOrEqual(2 * (chain.length + 1));
+});
+
+test("a client that waits for a fan-out adds one call to the app's load, and none once it has left", async () => {
+  const app = await App.start(1);
+  const { world } = app.bank;
+  app.workMs = 10 * MINUTE;
+  await app.send("Mail/send", 2);
+  await world.runFor(SECOND);
+  app.workMs = SECOND;
+  const [awaited] = [await app.send("Mail/many"), await app.send("Mail/many")];
+
+  await app.ask("GET", `/restate/attach/${awaited}`);
+  await world.runFor(5 * SECOND);
+
+  expect([app.busyMax, app.done]).toEqual([3, Array(12).fill("Mail/many 0")]);
+});
+
+test("registration names a handler that only each node bounds, and a rule that a removal has orphaned", async () => {
+  const app = await App.start(1);
+  await app.manage("PUT /limits/rules", [{ pattern: "app.Old", limits: { concurrency: 5 } }]);
+
+  const { inForce, warnings } = await app.deploy(SERVICES);
+
+  const own = inForce.filter((line) => line.includes("give that limit a concurrency"));
+  expect(own.map((line) => line.split(":")[0])).toEqual(["Mail/rated", "Mail/single"]);
+  expect(warnings).toEqual([
+    expect.stringMatching(/rule app.Old bounds no app.*rules set app.Mail/),
+  ]);
+});
 
 test("health names a host's timeout until it is raised, and never an unreachable app", async () => {
   const app = await App.start(1);

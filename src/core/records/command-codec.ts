@@ -19,7 +19,7 @@ import {
   variant,
 } from "#base/wire-codec";
 import { COMPRESSED_BYTES_MIN, compress, decompress } from "#compression";
-import type { AttemptEvent, QueuedRetry } from "#core/model/index";
+import type { AttemptEvent, InvocationId, QueuedRetry } from "#core/model/index";
 import type { RewoundSchedule } from "#core/state-machine/commands/rewind-times";
 import type {
   Command,
@@ -260,6 +260,13 @@ const commandCodec: Codec<Command> = union<Command>({
     reviewed: repeated(1, invocationIdCodec),
     held: repeated(2, invocationIdCodec),
     neverStarted: repeated(3, invocationIdCodec),
+    passing: optional(
+      4,
+      message<{ invocationId: InvocationId; level: string }>({
+        invocationId: field(1, invocationIdCodec),
+        level: field(2, string),
+      }),
+    ),
   }),
   "renew-retries": variant(35, {
     retries: repeated(

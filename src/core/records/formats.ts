@@ -203,6 +203,8 @@ const FIRST_FORMATS = {
   "reruns-under-key": 8,
   /** A stored retry counts the failures whose delay the handler has chosen. */
   "own-failures": 8,
+  /** Flow control holds a mounted app to its bound, and a call that a client waits for can pass. */
+  "app-bounds": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

@@ -355,6 +355,10 @@ export type Command =
        * but started no attempt with it.
        */
       readonly neverStarted: readonly InvocationId[];
+      /** A call whose next attempt needs no slot of this level, which is the bound of its app. */
+      readonly passing?:
+        | { readonly invocationId: InvocationId; readonly level: string }
+        | undefined;
     }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleWakeUp[] }
   | (ScheduleOperation<"put-schedule"> & {

@@ -229,6 +229,10 @@ export interface Invoker {
   grantLimits(invocationId: InvocationId, token: HandoverToken, grant: LimitGrant): void;
   /** True while a `ctx.run` step of the handler may be running. */
   isInStep(invocationId: InvocationId): boolean;
+  /** Says whether an invocation holds a slot, or waits for one of its app. */
+  slotOf(invocationId: InvocationId): "held" | "awaited-of-app" | undefined;
+  /** Lets an attempt that waits for a slot of its app start without one. */
+  passAppBound(invocationId: InvocationId): void;
   /**
    * Asks the handler to suspend. Running steps may still deliver their results. Reports a `pause`
    * if no attempt is in progress.

@@ -324,6 +324,20 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return this.#invocations.get(invocationId)?.stream;
   }
 
+  slotOf(invocationId: InvocationId): "held" | "awaited-of-app" | undefined {
+    const active = this.#invocations.get(invocationId);
+    if (active?.holdsSlot) return "held";
+    return active?.phase === "ready" && active.app !== undefined ? "awaited-of-app" : undefined;
+  }
+
+  passAppBound(invocationId: InvocationId): void {
+    if (this.slotOf(invocationId) !== "awaited-of-app") return;
+    const active = this.#invocations.get(invocationId) as ActiveInvocation;
+    this.#quota.abandon(active);
+    active.app = undefined;
+    this.#quota.acquire(active);
+  }
+
   isInStep(invocationId: InvocationId): boolean {
     return this.#invocations.get(invocationId)?.stream?.isInStep === true;
   }

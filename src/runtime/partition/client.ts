@@ -43,6 +43,8 @@ export type PartitionRequest =
       readonly mode: "call" | "send";
       /** True if the id was just generated at random, so nothing can be stored under it. */
       readonly fresh: boolean;
+      /** Set for a limited token or an end user, whose waits do not pass the bound of an app. */
+      readonly isRestricted?: boolean | undefined;
     }
   /** Submits a batch of ingested records. The reply is `ingested` or `fenced`. */
   | (IngestBatch & { readonly kind: "ingest" })
@@ -52,7 +54,11 @@ export type PartitionRequest =
   /** Forwards a report of an earlier leader's attempt. The reply is `done` or `not-found`. */
   | Omit<CommandOf<"attempt-event">, "requestId">
   | (ImportBatch & { readonly kind: "import-rows" })
-  | { readonly kind: "attach-invocation"; readonly invocationId: InvocationId }
+  | {
+      readonly kind: "attach-invocation";
+      readonly invocationId: InvocationId;
+      readonly isRestricted?: boolean | undefined;
+    }
   | { readonly kind: "get-invocation-output"; readonly invocationId: InvocationId }
   | {
       readonly kind: "append-signal";

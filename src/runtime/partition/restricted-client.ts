@@ -40,7 +40,8 @@ export function restrictClient(
       // it could reach an invocation that is just being created.
       if (owner === undefined) return GONE;
       check(owner);
-      if (request.kind !== "restart-invocation") return client.request(id, request, caller);
+      if (request.kind !== "restart-invocation")
+        return client.request(id, asRestricted(request), caller);
       const keys = allowedKeyPatterns(limits, owner);
       return client.request(id, keys ? { ...request, tokenLimits: { keys } } : request, caller);
     },
@@ -51,6 +52,14 @@ export function restrictClient(
       return client.requestByPartitionKey(partitionKey, request, caller);
     },
   };
+}
+
+/** Marks a request that waits for a result as that of a tenant or an end user. */
+export function asRestricted(request: PartitionRequest): PartitionRequest {
+  const isCall = request.kind === "append-invocation" && request.mode === "call";
+  return isCall || request.kind === "attach-invocation"
+    ? { ...request, isRestricted: true }
+    : request;
 }
 
 const GONE: PartitionReply = { kind: "not-found" };

@@ -1,6 +1,6 @@
 /**
  * The bound that a mount declares for all services of its deployment. It becomes an implied rule,
- * and the limit of each handler that has none. Calls do not store it, so it needs no format.
+ * and the limit of each handler that has none. Calls do not store it.
  */
 import { nameToLimitComponent, parseConcurrency } from "#core/model/flow/flow-metadata";
 import type { InvocationTarget } from "#core/model/index";
@@ -9,6 +9,10 @@ import type { StoredService } from "./schema-document.ts";
 import type { AppBound } from "./types.ts";
 
 export const APP_CONCURRENCY_METADATA = "stet.app-concurrency";
+
+export function appPatternOf(oldestService: string): string {
+  return nameToLimitComponent(`app.${oldestService}`);
+}
 
 /**
  * Returns the bounds by service. A bound is named after its app's oldest service, so that its queue
@@ -29,7 +33,7 @@ export function findAppBounds(
   const bounds = new Map<string, AppBound>();
   for (const services of Map.groupBy(declared, ({ id }) => id).values()) {
     const bound = {
-      pattern: nameToLimitComponent(`app.${services[0]?.name}`),
+      pattern: appPatternOf(`${services[0]?.name}`),
       concurrency: Math.min(...services.map(({ concurrency }) => concurrency)),
     };
     for (const { name } of services) bounds.set(name, bound);

@@ -7,6 +7,7 @@ import {
 } from "#core/model/flow/flow-metadata";
 import type { HandlerGroupSettings } from "#core/model/flow/group-metadata";
 import type { ScopeRule } from "#core/model/services/calling-handler";
+import { countsForApp } from "./app-bound.ts";
 import {
   LISTED_NAMES_MAX,
   type LimitLevelRules,
@@ -70,6 +71,22 @@ export function describeAppBound(
         `(the mount's option concurrency, or ${other}, changes that)`
       : `${other} replaces the mount's concurrency${rule.disabled ? ", and is disabled" : ""}`;
   return [{ subject: "App", text }];
+}
+
+/** A call has one limit, so flow control cannot hold these handlers to their app's bound too. */
+export function describeOwnLimits(
+  service: StoredService,
+  bound: AppBound | undefined,
+): readonly MetadataEffect[] {
+  if (bound === undefined) return [];
+  const text =
+    "has a limit of its own, so the app's bound holds for it on each node and thread alone " +
+    "(if you run several, give that limit a concurrency)";
+  return service.handlers.flatMap((handler) => {
+    const target = { serviceType: service.type, handlerType: handler.type, handler: handler.name };
+    const hasOwn = countsForApp(target) && handlerFlowOf(service, handler)?.limit !== undefined;
+    return hasOwn ? { subject: `${service.name}/${handler.name}`, text } : [];
+  });
 }
 
 function describeObjects(service: StoredService): readonly string[] {

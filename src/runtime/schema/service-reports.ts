@@ -3,9 +3,9 @@
  * and notices show.
  */
 import type { ServiceMetadataReport } from "#core/api-types/registry";
-import { findAppBounds } from "./app-bound.ts";
+import { appPatternOf, findAppBounds } from "./app-bound.ts";
 import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
-import { describeAppBound, describeEffectiveSettings } from "./in-force.ts";
+import { describeAppBound, describeEffectiveSettings, describeOwnLimits } from "./in-force.ts";
 import { canaryDeploymentsOf, newestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
 import { LimitRuleMatcher } from "./limit-rules.ts";
 import { findAmbiguousTemplateFields, findIneffectiveMetadata } from "./metadata-warnings.ts";
@@ -68,6 +68,7 @@ export class ServiceMetadataReports {
     const inForce = isInForce
       ? [
           ...describeAppBound(this.#bounds.get(service.name), this.#stored),
+          ...describeOwnLimits(service, this.#bounds.get(service.name)),
           ...describeEffectiveSettings(service, this.#rules),
           ...describeDeclaredRules(service, this.#stored),
         ]
@@ -81,8 +82,23 @@ export class ServiceMetadataReports {
         .map(({ text }) => text),
       ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
       ...findAmbiguousTemplateFields(service),
+      ...this.#findFormerAppRules(service.name),
     ];
     return { in_force: inForce.length > 0 ? inForce : undefined, warnings: bounded(warnings) };
+  }
+
+  /** A bound has the name of its app's oldest service, and a rule does not follow a new name. */
+  #findFormerAppRules(service: string): readonly string[] {
+    const pattern = this.#bounds.get(service)?.pattern;
+    const stored = this.#stored;
+    if (pattern !== appPatternOf(service) || stored === undefined || stored.has(pattern)) return [];
+    const current = new Set(this.#bounds.values().map((bound) => bound.pattern));
+    const former = [...stored.keys()].filter((it) => /^app\.[^/]+$/.test(it) && !current.has(it));
+    return former.map(
+      (it) =>
+        `the rule ${it} bounds no app. If it was for that of ${service}, repeat it with ` +
+        `"stet rules set ${pattern}", and run "stet rules delete ${it}"`,
+    );
   }
 
   /** The warnings about each of these rules, by their patterns. */

@@ -21,7 +21,7 @@ const SECRET = "open sesame";
 const GUNICORN = "gunicorn django.core.wsgi:get_wsgi_application() -b 127.0.0.1:PORT";
 /** Each is the name of a service, with what follows `python -m`. */
 const COMMANDS = {
-  Gunicorn: `${GUNICORN} --threads 4`,
+  Gunicorn: `${GUNICORN} --threads 8`,
   GunicornDefaults: GUNICORN,
   Gevent: `${GUNICORN} --worker-class gevent`,
   Uvicorn: "uvicorn --factory django.core.asgi:get_asgi_application --port PORT",
@@ -53,6 +53,7 @@ async function start(name: Name): Promise<void> {
     PORT: `${port}`,
     STET_DEV: "1",
     HOME: node.folder,
+    INGRESS: node.ingress,
     PGPORT: `${postgres.port}`,
     PGPASSWORD: PASSWORD,
     DJANGO_SETTINGS_MODULE: "settings",
@@ -155,7 +156,7 @@ test("pytest drops its database after the jobs have used it", async () => {
   expect(await postgres.query("SELECT 1 FROM pg_database WHERE datname ~ '^test_'")).toEqual([]);
 });
 
-test("Gunicorn with four threads serves a page while 120 jobs wait, and then runs each once", async () => {
+test("Gunicorn with eight threads serves a page while 120 jobs wait, and then runs each once", async () => {
   const { url, child } = apps.Gunicorn;
   const started = async () => (await fetch(url)).json();
   const sent = await sendBacklog("Gunicorn");
@@ -168,6 +169,21 @@ test("Gunicorn with four threads serves a page while 120 jobs wait, and then run
     await (await fetch(`${node.ingress}/restate/attach/${invocationId}`)).text();
   }
   expect(await started()).toBe(120);
+});
+
+test("a backlog of jobs that wait for each other through the client ends", async () => {
+  const sent = await Promise.all(
+    Array.from({ length: 12 }, () => call("Gunicorn", "chain/send", 3)),
+  );
+
+  // A look at an output passes no bound, as a wait for it would.
+  const outputs = () =>
+    Promise.all(
+      sent.map(async ({ invocationId }) =>
+        (await fetch(`${node.ingress}/restate/output/${invocationId}`)).text(),
+      ),
+    );
+  await expect.poll(outputs, { timeout: 60_000, interval: 250 }).toEqual(sent.map(() => "3"));
 });
 
 test("with Gunicorn's defaults a page waits for at most two of 120 jobs", async () => {

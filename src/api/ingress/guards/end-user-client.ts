@@ -9,6 +9,7 @@ import {
 } from "#core/model/index";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { InvocationProgress, PartitionClient, PartitionReply } from "#runtime/partition/index";
+import { asRestricted } from "#runtime/partition/restricted-client";
 import { type EndUser, isKeyOfAllUsers } from "#security/auth/end-user";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { isPublicHandler } from "./public-handler.ts";
@@ -66,7 +67,7 @@ export function endUserClient(
         default:
           refuse();
       }
-      const reply = await client.request(id, request, caller);
+      const reply = await client.request(id, asRestricted(request), caller);
       return reply.kind === "result" ? { ...reply, result: shownResult(reply.result) } : reply;
     },
   };

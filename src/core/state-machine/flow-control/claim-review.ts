@@ -7,7 +7,13 @@ import type { CommandOf, PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
 import { ensureClaims } from "./attempts.ts";
-import { awaitedTicket, changeClaims, claimsDeadlineOf, claimsOf } from "./claims.ts";
+import {
+  awaitedTicket,
+  changeClaims,
+  claimsDeadlineOf,
+  claimsOf,
+  requestTicket,
+} from "./claims.ts";
 import { requestOpenPermits } from "./collect.ts";
 import { endLease, lacksLease, startLease } from "./leases.ts";
 import { limitLevelsWithRules } from "./levels.ts";
@@ -23,6 +29,7 @@ import { requestNextTicketOrStart, ticketCollectorOf } from "./ticket-responses.
 import {
   type Claims,
   type HeldTicket,
+  hasLevelBit,
   isReacquiredPermit,
   limitRootOf,
   type Permit,
@@ -149,12 +156,29 @@ function isNoLongerKept(rules: readonly PartitionRule[], { purpose, state, ticke
  */
 export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims">): void {
   const { invocations, limits } = turn.state;
-  const { reviewed, held, neverStarted } = command;
+  const { reviewed, held, neverStarted, passing } = command;
+  if (passing !== undefined) {
+    passLevel(turn, passing.invocationId, passing.level);
+    return;
+  }
   invocations.expect([...reviewed, ...held]);
   limits.claims.expect([...reviewed, ...held]);
   for (const id of reviewed) if (limits.claims.get(id) !== undefined) reviewClaims(turn, id);
   const unused = new Set(neverStarted);
   for (const id of held) holdBack(turn, id, unused.has(id));
+}
+
+/** Replaces the ticket that waits for a slot of a topmost level by one that needs none there. */
+function passLevel(turn: Turn, id: InvocationId, level: string): void {
+  const claims = turn.state.invocations.get(id) && turn.state.limits.claims.get(id);
+  const held = claims && awaitedTicket(claims);
+  if (claims === undefined || held?.purpose !== "run") return;
+  const { path, slotLevels, isYielded } = held.ticket;
+  if (limitRootOf(path) !== level || !hasLevelBit(slotLevels, 0)) return;
+  returnUnusedTickets(turn, id, [held]);
+  const ticket = { ...held.ticket, slotLevels: slotLevels & ~1 };
+  const wantsReceipt = claims.senders !== undefined || isYielded === true;
+  changeClaims(turn, id, { awaited: requestTicket(turn, { ...held, ticket }, { wantsReceipt }) });
 }
 
 function holdBack(turn: Turn, id: InvocationId, neverStarted: boolean): void {

@@ -55,6 +55,7 @@ from ._metadata import (
 )
 from ._readable import require_readable
 from ._rounds import ORDER, ORDER_METADATA
+from ._running_steps import time_limit_of
 from ._schedule import Schedule, schedule_metadata
 from ._schema import json_schema
 from ._sdk_internals import require_known_sdk
@@ -189,7 +190,7 @@ class _Definition:
         if not inspect.iscoroutinefunction(function):
             if "output_serde" in options:
                 raise TypeError(f"{owner} has an output_serde, so it must be async")
-            function = as_one_step(function, name, owner)
+            function = as_one_step(function, name, owner, time_limit_of({**self._options, **options}))
         signature = inspect.signature(function, eval_str=True)
         inputs = [each.annotation for each in signature.parameters.values()][1:]
         if len(inputs) > 1:
@@ -248,7 +249,7 @@ class _Definition:
         kept = {it: options[it] for it in options.keys() & {"kind", "invocation_context_managers"}}
         failures = job.options.copy()
         failures.pop("retry", None)
-        function = failure_handler(options["on_failure"], read, owner)
+        function = failure_handler(options["on_failure"], read, owner, time_limit_of(self._options))
         self._add(self._sdk.handler, name, function, {**kept, "ingress_private": True}, failures)
 
 

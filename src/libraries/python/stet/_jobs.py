@@ -146,7 +146,9 @@ class KeptInput(Serde[Any]):
         return self._serde.deserialize(buf)
 
 
-def failure_handler(function: Any, read: Callable[[bytes], object], owner: str) -> AsyncHandler:
+def failure_handler(
+    function: Any, read: Callable[[bytes], object], owner: str, seconds_max: float
+) -> AsyncHandler:
     """Returns the handler that takes what `Job` sends, and calls the option `on_failure`."""
     try:
         inspect.signature(function).bind("context", "input", "failure")
@@ -160,7 +162,7 @@ def failure_handler(function: Any, read: Callable[[bytes], object], owner: str) 
         given = read(data), Failure(it["message"], it["code"], it["invocationId"])
 
         def plain() -> None:
-            beat_until_end()
+            beat_until_end(seconds_max)
             # The result is not recorded, so it may be a row of an ORM.
             result = function(_PlainContext(context), *given)
             if inspect.iscoroutine(result):
@@ -175,7 +177,9 @@ def failure_handler(function: Any, read: Callable[[bytes], object], owner: str) 
     return handler
 
 
-def as_one_step(function: Callable[..., object], name: str, owner: str) -> AsyncHandler:
+def as_one_step(
+    function: Callable[..., object], name: str, owner: str, seconds_max: float
+) -> AsyncHandler:
     """Makes a handler of a plain function. No replay runs that again once it has returned."""
     if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
         raise TypeError(f"{owner} cannot be a generator")
@@ -189,7 +193,7 @@ def as_one_step(function: Callable[..., object], name: str, owner: str) -> Async
         raise TypeError(f"{owner} needs a first parameter ctx: stet.Context, before its input")
 
     def work(*given: object) -> Any:
-        beat_until_end()
+        beat_until_end(seconds_max)
         return function(*given)
 
     # Without an annotation, the result only has to be JSON, since no further code reads it.

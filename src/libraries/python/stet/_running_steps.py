@@ -3,9 +3,10 @@
 import asyncio
 import contextvars
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
+from datetime import timedelta
 from time import monotonic
-from typing import NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 import restate
 
@@ -23,6 +24,8 @@ _HEADERS = (_TOKEN_HEADER, _NUMBER_HEADER, "x-restate-invocation-id")
 #: This is below the five seconds that an attempt gets after even the shortest timeouts.
 _INTERVAL_SECONDS = 2
 _REQUEST_SECONDS_MAX = 4
+#: These are the defaults of a node, which end a silent step of an async handler.
+_TIMEOUTS = {"inactivity_timeout": timedelta(minutes=1), "abort_timeout": timedelta(minutes=10)}
 _logger = logging.getLogger("stet")
 
 
@@ -38,6 +41,8 @@ class _RunningSteps:
         self._sending: asyncio.Task[None] | None = None
         self._has_warned = False
         self._keeps_connection = True
+        #: When a plain function has begun, or has last called `heartbeat`.
+        self.progress_at = monotonic()
 
     def beat(self, keeps_connection: bool = True) -> None:
         """Any thread may call this. Nodes before version 0.6.0 send no token."""
@@ -47,14 +52,22 @@ class _RunningSteps:
             self._keeps_connection = keeps_connection
             self._loop.call_soon_threadsafe(self._start_sending)
 
-    def keep_beating(self, abort: Abort) -> None:
+    def keep_beating(self, abort: Abort, seconds_max: float) -> None:
         """Any thread may call this. The heartbeats end with the run that has this `abort`."""
-        if abort in self.aborts:
-            self.beat()
-            loop = self._loop
-            loop.call_soon_threadsafe(
-                loop.call_later, _INTERVAL_SECONDS / 2, self.keep_beating, abort
+        if abort not in self.aborts:
+            return
+        loop = self._loop
+        if monotonic() - self.progress_at > seconds_max:
+            problem = (
+                f"The job has timed out after {seconds_max:g} s. Its thread may still run, so it "
+                "gets no retry. Let a long job call stet.heartbeat(), or raise its abort_timeout"
             )
+            loop.call_soon_threadsafe(abort.abort, restate.TerminalError(problem))
+            return
+        self.beat()
+        loop.call_soon_threadsafe(
+            loop.call_later, _INTERVAL_SECONDS / 2, self.keep_beating, abort, seconds_max
+        )
 
     def on_state(self, state: str | None) -> None:
         """Stops all steps if an answer says so, since the SDK waits for each of them."""
@@ -146,13 +159,23 @@ def heartbeat() -> None:
     """
     run = _current("stet.heartbeat")
     run.abort.raise_if_aborted()
+    run.steps.progress_at = monotonic()
     run.steps.beat()
 
 
-def beat_until_end() -> None:
-    """A timeout cannot stop a thread, so it would only start the same work beside it."""
+def time_limit_of(options: Mapping[str, Any]) -> float:
+    """Returns for how many seconds a handler with these options may show no progress."""
+    return sum((options.get(name) or usual).total_seconds() for name, usual in _TIMEOUTS.items())
+
+
+def beat_until_end(seconds_max: float) -> None:
+    """Fails the step for good after this time without progress.
+
+    The timeout of a node cannot stop a thread, so it would start the same work beside it.
+    """
     if (run := _run.get(None)) is not None:
-        run.steps.keep_beating(run.abort)
+        run.steps.progress_at = monotonic()
+        run.steps.keep_beating(run.abort, seconds_max)
 
 
 def beat_while_queued() -> None:

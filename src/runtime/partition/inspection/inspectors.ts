@@ -9,6 +9,7 @@ import type { PartitionState } from "#core/state-machine/index";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import { attemptStatusOf } from "#runtime/invoker/retries/stored-retry";
 import type { PartitionTables } from "#runtime/partition-store/index";
+import type { AppBoundGate } from "../leadership/app-bound-gate.ts";
 import {
   type LeaderQueryContext,
   notLeaderError,
@@ -19,6 +20,7 @@ import {
 /** An inspector's access to a partition that this node leads. */
 export interface InspectedPartition {
   readonly partitionId: number;
+  readonly appBound: AppBoundGate;
   /** Runs a function on the in-memory tables. It must only read, and may be run more than once. */
   read<T>(query: (state: PartitionState) => T): Promise<T>;
   /** Like `read`, but the function sees contents as they are stored, possibly encrypted. */
@@ -88,9 +90,11 @@ export async function runInspector(
 ): Promise<{ readonly answer: Uint8Array | undefined }> {
   const inspector = node.inspectors.get(name);
   if (inspector === undefined) throw notLeaderError(partitionId);
-  await requireLeader(processor).confirm();
+  const leader = requireLeader(processor);
+  await leader.confirm();
   const partition: InspectedPartition = {
     partitionId,
+    appBound: leader.appBound,
     read: async (query) => processor.store.read(query),
     readStored: (query) => processor.store.readStored(query),
     tables: async () => {

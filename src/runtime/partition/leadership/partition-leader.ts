@@ -35,6 +35,7 @@ import { type BuiltCommand, buildLogCommand, type LoggedRequest } from "../rpc/b
 import { submitSignalAndCheckKey } from "../rpc/encrypt-request.ts";
 import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
+import { AppBoundGate } from "./app-bound-gate.ts";
 import { UNSCOPED_CONTENT_OWNER } from "./attempt-input.ts";
 import { AttemptReader } from "./attempt-reader.ts";
 import { AttemptReports } from "./attempt-reports.ts";
@@ -56,6 +57,7 @@ import {
   startAttemptsLeftInStore,
 } from "./recover-attempts.ts";
 import { notPausedError, proposalRefusalError, requestAbortedError } from "./refusals.ts";
+import { AwaitedCallsTask } from "./tasks/awaited-calls-task.ts";
 import { LimitClaimReviewTask } from "./tasks/claim-review-task.ts";
 import { retentionCleanerTask } from "./tasks/cleaner-task.ts";
 import { ClockRecoveryTask } from "./tasks/clock-recovery-task.ts";
@@ -111,6 +113,8 @@ export class PartitionLeader implements InvokerHost {
   readonly #reports: AttemptReports;
   /** The attempts that earlier leaders still run. */
   readonly elsewhere: AttemptsElsewhere;
+  readonly appBound: AppBoundGate;
+  readonly #awaited: AwaitedCallsTask;
   readonly #replies: PendingReplies;
   readonly #tasks: readonly LeaderTask[];
   readonly #taskOfEffect = new Map<Effect["kind"], LeaderTask>();
@@ -165,7 +169,10 @@ export class PartitionLeader implements InvokerHost {
     this.#limits = new LimitTimerTask(context);
     this.#objects = new ObjectMaintenanceTask(context);
     this.clockRecovery = new ClockRecoveryTask(context);
+    this.appBound = new AppBoundGate(context);
+    this.#awaited = new AwaitedCallsTask(context);
     this.#tasks = [
+      this.#awaited,
       outbox,
       this.#digestCheck,
       this.#timers,
@@ -325,8 +332,11 @@ export class PartitionLeader implements InvokerHost {
   ): Promise<PartitionReply> {
     if (request.kind === "import-rows" && this.#hold?.released.size !== 0)
       return Promise.reject(notPausedError(this.partitionId));
-    if (this.#hold === undefined) return this.#answer(request, deduplicationId, caller);
-    return this.#hold.admit(request).then(() => this.#answer(request, deduplicationId, caller));
+    const reply =
+      this.#hold?.admit(request).then(() => this.#answer(request, deduplicationId, caller)) ??
+      this.#answer(request, deduplicationId, caller);
+    this.#awaited.watch(request, reply);
+    return reply;
   }
 
   #answer(

@@ -22,6 +22,7 @@ import type { PartitionState } from "#core/state-machine/index";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
+import type { BoundStage } from "./app-bound-gate.ts";
 
 /**
  * A request for wait edges. Nodes of different versions exchange it, so fields may only be added.
@@ -34,6 +35,8 @@ export interface WaitEdgesRequest {
    * cover different parts.
    */
   readonly offset: number;
+  /** Asks for each invocation's `stage`. */
+  readonly wantsStages?: boolean;
 }
 
 /** The outgoing edges of one invocation or group in the wait graph. */
@@ -47,6 +50,7 @@ export interface WaitEdges {
    */
   readonly next: readonly InvocationId[];
   readonly awaitsPermit?: boolean;
+  readonly stage?: BoundStage | undefined;
 }
 
 /** Most ids in all `next` lists of one response, divided evenly among the requested ids. */
@@ -64,14 +68,18 @@ const openCalls = new WeakMap<InvocationStatus, readonly OpenCall[]>();
  * Returns the wait edges of the requested ids. Omits ended and paused invocations, and edges beyond
  * the bounds above.
  */
-export const inspectWaitEdges: Inspector = async ({ readStored, attemptOf }, request) => {
-  const { ids, offset } = request as WaitEdgesRequest;
+export const inspectWaitEdges: Inspector = async ({ readStored, attemptOf, appBound }, request) => {
+  const { ids, offset, wantsStages } = request as WaitEdgesRequest;
   const budget = { entries: ENTRIES_MAX };
   const answer: WaitEdges[] = [];
   // Read sequentially, so that only one journal is loaded at a time.
   for (const id of rotateList(ids, offset)) {
     const reader = { id, budget, awaitingOn: attemptOf(id, undefined)?.lastAwaitingOn };
-    const edges = await readStored((state) => edgesOf(state, reader));
+    const edges = await readStored((state): Edges | undefined => {
+      const found = edgesOf(state, reader);
+      const stage = wantsStages ? appBound.stageOf(state, id) : undefined;
+      return stage === undefined ? found : { levels: [], next: [], ...found, stage };
+    });
     if (edges === undefined) continue;
     const next = rotateList(edges.next, offset).slice(0, Math.ceil(NEXT_MAX / ids.length));
     answer.push({ ...edges, id, next });

@@ -16,6 +16,7 @@ import type { LeaderServices } from "./leader-services.ts";
 import { rotateList, type WaitEdges, type WaitEdgesRequest } from "./wait-edges.ts";
 
 export const WAIT_EDGES_QUERY = "limits.wait-edges";
+export const PASS_BOUND_QUERY = "limits.pass-bound";
 
 const DEPTH_MAX = 32;
 /** Most invocations queried at one depth. */
@@ -40,6 +41,7 @@ export type WaitSearchServices = Pick<
 >;
 
 export class WaitGraph {
+  readonly #edges = new Map<InvocationId, WaitEdges>();
   readonly #permitWaiters = new Set<InvocationId>();
   /** For each invocation or group, the invocations that wait for it. */
   readonly #waitersOf = new Map<InvocationId, InvocationId[]>();
@@ -56,6 +58,7 @@ export class WaitGraph {
     services: WaitSearchServices,
     roots: readonly InvocationId[],
     isDeep = false,
+    wantsStages = false,
   ) {
     const graph = new WaitGraph();
     const endMs = services.clock.monotonicMs() + SEARCH_MS_MAX;
@@ -68,7 +71,7 @@ export class WaitGraph {
       const answers = Array.from(
         Map.groupBy(batch, (id) => services.partitionOf(id)),
         ([partitionId, ids]) => {
-          const request: WaitEdgesRequest = { ids, offset };
+          const request: WaitEdgesRequest = { ids, offset, wantsStages };
           return queryLeaderForList<WaitEdges>(services, {
             partitionId,
             name: WAIT_EDGES_QUERY,
@@ -123,6 +126,30 @@ export class WaitGraph {
     return dependents.has(id);
   }
 
+  /**
+   * Returns a call on which `root` depends, and which waits for its app's bound. Returns undefined
+   * while any call on which it depends is at work. The search must have asked for stages.
+   */
+  heldUpByBound(root: InvocationId): InvocationId | undefined {
+    const reached = new Set([root]);
+    const holders: InvocationId[] = [];
+    let found: InvocationId | undefined;
+    // The loop also visits what it adds to the set.
+    for (const id of reached) {
+      const { stage, next = [], levels = [] } = this.#edges.get(id) ?? {};
+      if (stage === "under-way" && next.length === 0) return undefined;
+      // A call that waits on its node may have passed flow control already, so it goes first.
+      if (stage === "on-node") found = id;
+      else if (stage === "in-cluster") found ??= id;
+      else holders.push(...levels.flatMap((level) => this.#holdersOf.get(level) ?? []));
+      for (const each of next) reached.add(each);
+    }
+    // A call may wait for another limit, whose slots are taken by calls that wait for the bound.
+    const isHeldUp = (id: InvocationId) =>
+      (this.#edges.get(id)?.stage ?? "under-way") !== "under-way";
+    return found ?? holders.find(isHeldUp);
+  }
+
   async #findHolders(
     services: WaitSearchServices,
     offset: number,
@@ -141,7 +168,9 @@ export class WaitGraph {
     });
   }
 
-  #add({ id, levels, next, awaitsPermit }: WaitEdges): void {
+  #add(edges: WaitEdges): void {
+    const { id, levels, next, awaitsPermit } = edges;
+    this.#edges.set(id, edges);
     if (awaitsPermit === true) this.#permitWaiters.add(id);
     for (const level of levels) append(this.#queuedAt, level, id);
     for (const awaited of next) append(this.#waitersOf, awaited, id);

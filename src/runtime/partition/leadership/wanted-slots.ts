@@ -9,6 +9,7 @@ import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { inspectWaitEdges } from "./wait-edges.ts";
 import {
+  PASS_BOUND_QUERY,
   queryLeaderForList,
   WAIT_EDGES_QUERY,
   WaitGraph,
@@ -45,10 +46,15 @@ const inspectSpentBudgets: Inspector = ({ read }, levels) =>
     ),
   );
 
+const passBound: Inspector = async ({ appBound }, ids) => {
+  await Promise.all((ids as readonly InvocationId[]).map((id) => appBound.pass(id)));
+};
+
 export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
   [WANTED_SLOTS, inspectWantedSlots],
   [SPENT_BUDGETS, inspectSpentBudgets],
   [WAIT_EDGES_QUERY, inspectWaitEdges],
+  [PASS_BOUND_QUERY, passBound],
 ]);
 
 /**

@@ -129,8 +129,9 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     request: field(1, invocationRequestCodec),
     mode: field(2, stringEnum("call", "send")),
     fresh: field(3, bool),
+    isRestricted: optional(4, bool),
   }),
-  "attach-invocation": variant(2, target),
+  "attach-invocation": variant(2, { ...target, isRestricted: optional(2, bool) }),
   "get-invocation-output": variant(3, target),
   "append-signal": variant(4, {
     ...target,

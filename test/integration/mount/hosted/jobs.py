@@ -107,6 +107,15 @@ def backlog(ctx: stet.Context, number: int) -> None:
 
 
 @jobs.handler()
+def chain(ctx: stet.Context, depth: int) -> int:
+    """It waits for its own kind as a task of Celery would, once in each way."""
+    client = stet.SyncClient(os.environ["INGRESS"])
+    if depth == 3:
+        return client.call(chain, 2) + 1
+    return client.send(chain, 1).result() + 1 if depth == 2 else 1
+
+
+@jobs.handler()
 def slow(ctx: stet.Context, seconds: int) -> int:
     slept.append(seconds)
     time.sleep(seconds)

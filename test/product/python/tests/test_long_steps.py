@@ -65,6 +65,16 @@ def silent(ctx: stet.Context, name: str) -> str:
     return asyncio.run(work(name, list))
 
 
+@jobs.handler(abort_timeout=60 * SECOND)
+def patient(ctx: stet.Context, name: str) -> str:
+    return asyncio.run(work(name, list))
+
+
+@jobs.handler()
+def beating(ctx: stet.Context, name: str) -> str:
+    return work_in_thread(name)
+
+
 @pytest.fixture
 def server() -> Iterator[Server]:
     """Serves `Steps` over HTTP/1.1."""
@@ -82,15 +92,20 @@ def test_steps_outlast_their_timeouts_and_can_still_be_stopped(server: Server) -
     kinds = ("beats", "thread", "streams")
     names = [f"{end}-{kind}" for end in ("finish", "cancel", "kill") for kind in kinds]
     calls = {name: server.send(run, name) for name in names}
-    plain = server.send(silent, "finish-plain")
+    plain = [server.send(beating, "finish-plain"), server.send(patient, "finish-patient")]
+    hung = server.send(silent, "finish-hung")
     all_steps = [
         *names,
         "finish-plain",
+        "finish-patient",
+        "finish-hung",
         *(f"{name}-beside" for name in names if name.endswith("beats")),
     ]
 
     time.sleep(LONG_SECONDS)
 
+    with pytest.raises(StetError, match=r"timed out after 2 s.*abort_timeout"):
+        hung.result()
     assert (starts, ends) == (Counter(all_steps), Counter())
     done.update(name for name in all_steps if name.startswith("finish"))
     for kind in kinds:
@@ -101,7 +116,7 @@ def test_steps_outlast_their_timeouts_and_can_still_be_stopped(server: Server) -
         assert calls[f"cancel-{kind}"].result() == "undone"
         with pytest.raises(StetError, match="illed"):
             calls[f"kill-{kind}"].result()
-    assert plain.result() == "finish-plain"
+    assert [each.result() for each in plain] == ["finish-plain", "finish-patient"]
     deadline = time.monotonic() + 50
     while ends != starts and time.monotonic() < deadline:
         time.sleep(0.05)
