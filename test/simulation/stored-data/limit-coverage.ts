@@ -124,8 +124,9 @@ const NAMES = {
     isSequel: true,
     isOfKey: true,
   } satisfies Every<Exclude<Sparse<GroupMember>, "isRecord">>,
+  // The field `passing` is of format 8, which has no stored fixture yet.
   review: { reviewed: true, held: true, neverStarted: true } satisfies Every<
-    Sparse<CommandOf<"review-claims">>
+    Exclude<Sparse<CommandOf<"review-claims">>, "passing">
   >,
 };
 

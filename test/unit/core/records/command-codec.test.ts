@@ -481,7 +481,12 @@ const commands: Cases<Command> = {
     requestId: optional(requestId),
     deduplicationId,
   },
-  "review-claims": { reviewed: ids, held: ids, neverStarted: ids },
+  "review-claims": {
+    reviewed: ids,
+    held: ids,
+    neverStarted: ids,
+    passing: optional(fc.record({ invocationId, level: text })),
+  },
   "renew-retries": { retries: list(fc.record({ invocationId, dueAtMs: uint })) },
   "rewind-times": {
     meters: optional(list(text)),

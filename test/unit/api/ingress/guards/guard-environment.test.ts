@@ -1,5 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { guardEnvironment } from "#api/ingress/guards/guard-environment";
+import { endUserOf } from "#security/auth/end-user";
 import type { Identity } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { stub } from "../../../stub.ts";
@@ -41,4 +42,26 @@ test.each([
   else await expect(answered).rejects.toThrow(text);
   expect(guarded.limits).toBe(limits);
   expect(guarded.partitions.localBuckets("Echo")).toEqual(Uint8Array.of(1));
+});
+
+test.each([
+  ["caller", undefined, undefined],
+  ["caller", WITHIN, true],
+  ["end-user", undefined, true],
+])("waits of the role %s with the limits %j are restricted: %s", async (role, limits, expected) => {
+  const identity = stub<Identity>({ roles: [role], limits });
+  const idempotencyKey = endUserOf(identity, INGRESS_OPERATIONS.call)?.keyPrefix;
+  const partitions = clientOf({ kind: "done" }, { target: PRIVATE, idempotencyKey });
+  const guarded = guardEnvironment(
+    stub({ handlers, partitions }),
+    { identity, operation: INGRESS_OPERATIONS.call },
+    vi.fn(),
+  );
+
+  await guarded.partitions.request(ID, requestOf("attach-invocation"));
+  const call = { mode: "call", request: { target: PRIVATE } };
+  await guarded.partitions.request(ID, requestOf("append-invocation", call));
+
+  const sent = vi.mocked(partitions.request).mock.calls.map(([, request]) => request);
+  expect(sent.map((it) => Reflect.get(it, "isRestricted"))).toEqual([expected, expected]);
 });

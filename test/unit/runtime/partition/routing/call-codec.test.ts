@@ -40,6 +40,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     request: request(invocationId, { idempotencyKey: "key", executionTimeMs: 7, limitKey: "a/b" }),
     mode: "send",
     fresh: true,
+    isRestricted: true,
   },
   "configure-changes": {
     kind: "configure-changes",
@@ -73,7 +74,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
   },
   "import-rows": { kind: "import-rows", rows: EVERY_ROW },
   "write-streams": { kind: "write-streams", ...batchOf([appendOf(["a"], { order: "1" })], 7) },
-  "attach-invocation": { kind: "attach-invocation", invocationId },
+  "attach-invocation": { kind: "attach-invocation", invocationId, isRestricted: true },
   "get-invocation-output": { kind: "get-invocation-output", invocationId },
   "append-signal": {
     kind: "append-signal",
