@@ -120,6 +120,7 @@ class App {
       const request = (method: "GET" | "POST", path: string, json?: unknown) =>
         this.bank.caller().request({ port: "ingress", method, path, json });
       this.busyMax = Math.max(this.busyMax, ++this.#busy);
+      await deployment.pause(500);
       const { headers } = await request("POST", `/${target}`, rest);
       if (target?.endsWith("/send"))
         await request("GET", `/restate/attach/${headers.get("x-restate-id")}`);
@@ -242,7 +243,7 @@ test.each([
   expect(app.busyMax).toBeLessThanOrEqual(2 * (chain.length + 1));
 });
 
-test("a client that waits for a fan-out adds one call to the app's load, and none once it has left", async () => {
+test("a client that waits for a fan-out adds one call to the app's load", async () => {
   const app = await App.start(1);
   const { world } = app.bank;
   app.workMs = 10 * MINUTE;

@@ -190,7 +190,9 @@ class _Definition:
         if not inspect.iscoroutinefunction(function):
             if "output_serde" in options:
                 raise TypeError(f"{owner} has an output_serde, so it must be async")
-            function = as_one_step(function, name, owner, time_limit_of({**self._options, **options}))
+            function = as_one_step(
+                function, name, owner, time_limit_of({**self._options, **options})
+            )
         signature = inspect.signature(function, eval_str=True)
         inputs = [each.annotation for each in signature.parameters.values()][1:]
         if len(inputs) > 1:

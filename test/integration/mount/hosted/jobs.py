@@ -112,7 +112,7 @@ def chain(ctx: stet.Context, depth: int) -> int:
     client = stet.SyncClient(os.environ["INGRESS"])
     if depth == 3:
         return client.call(chain, 2) + 1
-    return client.send(chain, 1).result() + 1 if depth == 2 else 1
+    return client.send(chain, 1).attach() + 1 if depth == 2 else 1
 
 
 @jobs.handler()

@@ -25,7 +25,10 @@ test.each([
     scheduler: { after },
   };
 
-  new AwaitedCallsTask(stub({ services })).watch(stub<PartitionRequest>(request), new Promise(() => {}));
+  new AwaitedCallsTask(stub({ services })).watch(
+    stub<PartitionRequest>(request),
+    new Promise(() => {}),
+  );
 
   expect(isWatched).toBe(expected);
 });
