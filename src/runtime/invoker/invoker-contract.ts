@@ -19,6 +19,11 @@ import type {
 /** Identifies one handover of an invocation to the invoker. Later handovers have larger tokens. */
 export type HandoverToken = number;
 
+/** With `passAppBound`, an attempt that waits for a slot of its app starts without one. */
+export type SlotClaim =
+  | { readonly isHeld: true }
+  | { readonly isHeld: false; passAppBound(): void };
+
 /** An invocation that is handed over, to run until it suspends, ends or pauses. */
 export interface InvocationHandover {
   readonly invocationId: InvocationId;
@@ -229,10 +234,8 @@ export interface Invoker {
   grantLimits(invocationId: InvocationId, token: HandoverToken, grant: LimitGrant): void;
   /** True while a `ctx.run` step of the handler may be running. */
   isInStep(invocationId: InvocationId): boolean;
-  /** Says whether an invocation holds a slot, or waits for one of its app. */
-  slotOf(invocationId: InvocationId): "held" | "awaited-of-app" | undefined;
-  /** Lets an attempt that waits for a slot of its app start without one. */
-  passAppBound(invocationId: InvocationId): void;
+  /** Returns undefined unless an invocation holds a slot, or waits for one of its app. */
+  slotOf(invocationId: InvocationId): SlotClaim | undefined;
   /**
    * Asks the handler to suspend. Running steps may still deliver their results. Reports a `pause`
    * if no attempt is in progress.

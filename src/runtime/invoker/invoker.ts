@@ -41,7 +41,7 @@ import type { InvokerOptions } from "./invoker-options.ts";
 import { InvocationLimits } from "./limits/invocation-limits.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
-import { appSlotsNameOf, appSlotsOf } from "./queues/app-slots.ts";
+import { appSlotsNameOf, appSlotsOf, slotClaimOf } from "./queues/app-slots.ts";
 import { countWorkByDeployment } from "./queues/deployment-work.ts";
 import { IntrusiveQueue } from "./queues/intrusive-queue.ts";
 import { SlotPreemption } from "./queues/slot-preemption.ts";
@@ -324,18 +324,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return this.#invocations.get(invocationId)?.stream;
   }
 
-  slotOf(invocationId: InvocationId): "held" | "awaited-of-app" | undefined {
-    const active = this.#invocations.get(invocationId);
-    if (active?.holdsSlot) return "held";
-    return active?.phase === "ready" && active.app !== undefined ? "awaited-of-app" : undefined;
-  }
-
-  passAppBound(invocationId: InvocationId): void {
-    if (this.slotOf(invocationId) !== "awaited-of-app") return;
-    const active = this.#invocations.get(invocationId) as ActiveInvocation;
-    this.#quota.abandon(active);
-    active.app = undefined;
-    this.#quota.acquire(active);
+  slotOf(invocationId: InvocationId) {
+    return slotClaimOf(this.#quota, this.#invocations.get(invocationId));
   }
 
   isInStep(invocationId: InvocationId): boolean {

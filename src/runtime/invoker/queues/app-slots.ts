@@ -5,8 +5,9 @@
 import { countsForApp } from "#runtime/schema/app-bound";
 import type { SchemaView } from "#runtime/schema/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
+import type { SlotClaim } from "../invoker-contract.ts";
 import { latestDeploymentOf } from "./deployment-work.ts";
-import type { AppSlots } from "./slot-quota.ts";
+import type { AppSlots, SlotQuota } from "./slot-quota.ts";
 
 /** Returns the name of the slots that a service shares with its app. No service has a slash. */
 export function appSlotsNameOf(schema: SchemaView, service: string): string | undefined {
@@ -27,4 +28,15 @@ export function appSlotsOf(
   if ((id && schema.deployment(id)?.protocolMode) !== "request-response") return undefined;
   const slotsMax = host.concurrencyOf?.(name.slice(1));
   return { name, slotsMax, line: `${service}/${handler}` };
+}
+
+export function slotClaimOf(quota: SlotQuota, active?: ActiveInvocation): SlotClaim | undefined {
+  if (active?.holdsSlot) return { isHeld: true };
+  if (active?.phase !== "ready" || active.app === undefined) return undefined;
+  const passAppBound = () => {
+    quota.abandon(active);
+    active.app = undefined;
+    quota.acquire(active);
+  };
+  return { isHeld: false, passAppBound };
 }

@@ -24,13 +24,14 @@ export class AppBoundGate {
     const ticket = this.#ticketAtBound(state, id);
     if (ticket !== undefined) return hasLevelBit(ticket.slotLevels, 0) ? "in-cluster" : "under-way";
     const slot = this.#context.services.invoker.slotOf(id);
-    return slot && (slot === "held" ? "under-way" : "on-node");
+    return slot && (slot.isHeld ? "under-way" : "on-node");
   }
 
   /** Lets a call's next attempt pass the stage at which it waits. */
   async pass(id: InvocationId): Promise<void> {
     const { store, services, apply } = this.#context;
-    services.invoker.passAppBound(id);
+    const slot = services.invoker.slotOf(id);
+    if (slot?.isHeld === false) slot.passAppBound();
     const ticket = await store.readStored((state) => this.#ticketAtBound(state, id));
     if (ticket === undefined || !formatAllows(services.format(), "app-bounds")) return;
     const passing = { invocationId: id, level: limitRootOf(ticket.path) };
