@@ -41,7 +41,7 @@ import type { InvokerOptions } from "./invoker-options.ts";
 import { InvocationLimits } from "./limits/invocation-limits.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
-import { appSlotsNameOf, appSlotsOf } from "./queues/app-slots.ts";
+import { appSlotsNameOf, appSlotsOf, slotClaimOf } from "./queues/app-slots.ts";
 import { countWorkByDeployment } from "./queues/deployment-work.ts";
 import { IntrusiveQueue } from "./queues/intrusive-queue.ts";
 import { SlotPreemption } from "./queues/slot-preemption.ts";
@@ -322,6 +322,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   streamOf(invocationId: InvocationId): AttemptStream | undefined {
     return this.#invocations.get(invocationId)?.stream;
+  }
+
+  slotOf(invocationId: InvocationId) {
+    return slotClaimOf(this.#quota, this.#invocations.get(invocationId));
   }
 
   isInStep(invocationId: InvocationId): boolean {
