@@ -67,8 +67,8 @@ const refund = restate.workflow({
         service: "stet.links",
         method: "resolve",
         parameter: { awakeable: id, from_body: true, expires_in: "1d" },
-        inputSerde: restate.serde.json,
-        outputSerde: restate.serde.json,
+        inputSerde: restate.serde.json as never,
+        outputSerde: restate.serde.json as never,
       });
       await context.run("ask", () => void asked.get(context.key)?.push({ id, link }));
       return await promise;

@@ -110,6 +110,7 @@ test("the list of a scope's objects reads no other", async () => {
     readStored: (question) => question({} as never),
     tables: async () => host.tables(partitionId),
     attemptOf: () => undefined,
+    appBound: {} as never,
   };
   const moment = { queues: { read: async () => ({ length: 0 }) } } as never;
   const keysOf = async (change: object) => {

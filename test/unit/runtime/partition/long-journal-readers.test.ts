@@ -92,6 +92,7 @@ async function reopen() {
     readStored: (query) => store.readStored(query),
     tables: () => partition.tables(),
     attemptOf: () => undefined,
+    appBound: {} as never,
   };
   return { partition, inspected, used };
 }
