@@ -26,7 +26,8 @@ function start(format: number) {
   };
   const read = async (question: (of: typeof state) => unknown) => question(state);
   const inspect = async ({ name, request }: { name: string; request: StepsQuery }) => {
-    if (name === "console.invocation") return encodeJson({ ended_at: null, waiting_for: [] });
+    if (name === "console.invocation")
+      return encodeJson({ id: ID, ended_at: null, waiting_for: [] });
     if (format < 4) throw new Error(`The build before does not know ${name}`);
     return encodeJson(await findSteps({ read } as unknown as InspectedPartition, request));
   };
@@ -34,6 +35,7 @@ function start(format: number) {
     if (asked.kind !== "append-signal") throw new Error(`Unexpected request ${asked.kind}`);
     const body = encodeSignal(asked.signal, asked.result);
     entries.push({ type: NOTIFICATION_TYPES.signal, body, appendedAtMs: 1 });
+    return { kind: "done" };
   };
   const services = {
     format: () => format,

@@ -259,6 +259,31 @@ describe("restart as new", () => {
     });
   });
 
+  test("under the same id is not woken by a timer of the old run", async () => {
+    const partition = await TestPartition.open();
+    await partition.apply(invoke(id, { target: workflowTarget() }));
+    const timeMs = partition.nowMs + 1_000;
+    const sleep = (wakeUpTimeMs: number) =>
+      command({ kind: "sleep", wakeUpTimeMs, completionId: 1 });
+    await partition.attempt(id, PIN, sleep(timeMs));
+    const incarnation = await partition.incarnation(id);
+    await partition.apply({ kind: "kill-invocation", invocationId: id, requestId: undefined });
+    await partition.apply({ ...restart, newInvocationId: id, from: 0 });
+    await partition.attempt(id, PIN, sleep(timeMs + 1_000));
+
+    partition.nowMs = timeMs;
+    const timer = {
+      kind: "sleep",
+      timeMs,
+      invocationId: id,
+      completionId: 1,
+      incarnation,
+    } as const;
+    await partition.apply({ kind: "fire-timers", timers: [timer] });
+
+    expect(await partition.journal(id)).toEqual(["Input", "Sleep"]);
+  });
+
   test("under the same id needs format 8", () => {
     const request = { ...restart, from: 0, deployment: restart.pinChange, keepsKey: true };
 
