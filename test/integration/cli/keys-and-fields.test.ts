@@ -205,6 +205,23 @@ describe("a workflow that was killed while it waited for an approval", () => {
     expect(await (await fetch(`${node.ingress}/restate/attach/${id}`)).json()).toBe("yes");
   });
 
+  test("takes no answer from a link to a promise of the old run", async () => {
+    const { id } = await killed("promised");
+    const makeLink = async (): Promise<string> => {
+      const target = { workflow: "Refund", key: "promised", scope: "acme", promise: "review" };
+      return (await post(`${node.admin}/stet/links`, { action: "resolve", ...target })).json.path;
+    };
+    await stet(`invocations rerun ${id}`);
+    await request(id, "promised", 1);
+    const old = await makeLink();
+    await stet(`invocations kill ${id}`);
+    await stet(`invocations rerun ${id}`);
+    await request(id, "promised", 2);
+
+    expect((await post(`${node.ingress}${old}`)).status).toBe(404);
+    expect((await post(`${node.ingress}${await makeLink()}`)).status).toBe(200);
+  });
+
   test("passes a replay check after a rerun from a step", async () => {
     const { id } = await killed("replayed");
     await stet(`invocations rerun ${id} --step check --force`);

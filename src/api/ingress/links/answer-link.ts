@@ -161,8 +161,10 @@ async function inspect(
   const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
   if (lost !== undefined) throw new IngressError(lost.code, lost.message);
   // Refuse an invocation that was created after the link. A later invocation can reuse the id, if
-  // it has the same workflow key or idempotency key.
-  if (state === "unknown" || createdAtMs > grant.madeAtMs + SKEW_MS) throw unknown();
+  // it has the same workflow key or idempotency key. A rerun can follow its old run within
+  // seconds, so a link to its promise gets no allowance. An awakeable's id names its run.
+  const skewMs = linkStatus.isRerun && subject.promise !== undefined ? 0 : SKEW_MS;
+  if (state === "unknown" || createdAtMs > grant.madeAtMs + skewMs) throw unknown();
   return linkStatus;
 }
 

@@ -41,6 +41,8 @@ export interface LinkStatus extends Partial<LinkSearch> {
   readonly isRepeat: boolean | undefined;
   /** Time of the latest cancellation that has ended the waits for the awakeable or promise. */
   readonly cancelledAtMs: number | undefined;
+  /** True if the invocation has replaced an earlier run with its id. */
+  readonly isRerun?: boolean | undefined;
 }
 
 export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRequest, LinkStatus> =
@@ -66,6 +68,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
       cancelledAtMs: optional(8, uint),
       isLinked: optional(9, bool),
       checkedLength: optional(10, uint),
+      isRerun: optional(11, bool),
     }),
     async find(request, { processor }) {
       const { invocationId, digest } = request;
@@ -91,6 +94,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
         key,
         isRepeat,
         cancelledAtMs,
+        isRerun: metadata?.restartedFrom === invocationId,
       };
     },
   };
