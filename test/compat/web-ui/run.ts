@@ -85,9 +85,7 @@ async function main(): Promise<number> {
   const pages = PAGES.filter((page) => wanted.some((text) => page.includes(text)));
   if (pages.length === 0) throw new UsageError(`No page has "${values.page}" in its address`);
   await isolateNetwork();
-  // An emulated graphics card would take a whole core to draw the pages.
-  const args = ["--disable-gpu", "--disable-software-rasterizer"];
-  const browser = await chromium.launch({ executablePath: findChromium(), args });
+  const browser = await chromium.launch({ executablePath: findChromium() });
   const shop = await serveShop();
   const original = await NodeProcess.start({ target: "original", name: "original" });
   const stet = await NodeProcess.start({ name: "stet" });
