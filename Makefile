@@ -326,10 +326,11 @@ packages: build .build/types test/product/packages/run.ts ## release packages, i
 production: build .build/types test/product/packages/run.ts ### docs/production.md as it is printed, in a Debian of its own; needs root, systemd-container, debootstrap
 production: OPTIONS = --here --only production
 
-first-apps: newcomer agent-template web-apps ## the guides as printed: newcomer, agent-template, web-apps
+first-apps: newcomer agent-template web-apps add-to-app ## the guides as printed: newcomer, agent-template, web-apps, add-to-app
 newcomer: build .build/types test/product/newcomer/run.ts ### from nothing to a first service that is changed and killed, on machines with other tools
 agent-template: build .build/types test/product/agent/run.ts ### the agent of stet new, as its README prints it, in Chromium and through faults
 web-apps: build .build/types test/product/web-apps/run.ts ### the shops in Next.js and FastAPI, in Chromium, through a kill and three deploys; needs Linux, Python 3.11
+add-to-app: setup python-tools test/product/add-to-app/run.ts ### stet add with each package manager; Next.js and Django through CI and a container file; needs Linux, Python 3.11
 
 python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff for all Python, mypy and pytest for library and templates; needs 3.11
 manifests: node_modules/.stet-setup test/product/manifests/run.ts ## Helm, Kubernetes and Compose read what is in deploy/; needs Go

@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { AddCommandArguments } from "#cli/add-command";
 import type { RunNodeOptions } from "#cli/backup/restored-node";
 import type { ConnectArguments } from "#cli/connect-command";
 import type { DevArguments, TemporaryNodeOptions } from "#cli/dev-command";
@@ -41,6 +42,7 @@ const options: ProgramOptions = {
   connect,
   develop,
   create,
+  add,
   serveTests,
   operators: {
     terminal: processTerminal(),
@@ -153,10 +155,18 @@ async function develop(request: DevArguments): Promise<void> {
 }
 
 async function create(request: NewCommandArguments): Promise<void> {
-  const { createProject } = await import("#cli/dev/create-project");
+  const { createProject } = await import("#cli/project/create-project");
   const write = (text: string): void => void process.stdout.write(text);
   const { env: environment } = process;
   process.exitCode = createProject({ ...request, installs: request.install, environment, write });
+}
+
+async function add(request: AddCommandArguments): Promise<void> {
+  const { runAddCommand } = await import("#cli/project/add-library");
+  // Ctrl-C ends the package manager. This process has to outlive it, and restore the app's files.
+  process.on("SIGINT", () => {}).on("SIGTERM", () => {});
+  const { terminal, variables: environment } = options.operators;
+  process.exitCode = runAddCommand({ ...request, environment, terminal });
 }
 
 async function serveTests(request: TestServerArguments): Promise<void> {

@@ -1,6 +1,6 @@
 import { Command, Option } from "commander";
 
-const LANGUAGES = ["typescript", "python"] as const;
+export const LANGUAGES = ["typescript", "python"] as const;
 const TEMPLATE_NAMES = ["greeter", "agent"] as const;
 
 export type Language = (typeof LANGUAGES)[number];

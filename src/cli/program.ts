@@ -1,6 +1,7 @@
 import { Command, CommanderError, InvalidArgumentError, Option } from "commander";
 import { escapeForDisplay } from "#base/display-text";
 import type { WorkerAssignment } from "#node/supervisor/worker";
+import { type AddCommandArguments, createAddCommand } from "./add-command.ts";
 import { ADMIN_COMMANDS } from "./admin/admin-commands.ts";
 import { escapeNegatedWords } from "./admin/invocations/negated-words.ts";
 import { type OperatorEnvironment, Program } from "./command.ts";
@@ -43,6 +44,7 @@ export interface ProgramOptions {
   connect(request: ConnectArguments): Promise<void>;
   develop(request: DevArguments): Promise<void>;
   create(request: NewCommandArguments): Promise<void>;
+  add(request: AddCommandArguments): Promise<void>;
   serveTests(request: TestServerArguments): Promise<void>;
   readonly operators: OperatorEnvironment;
 }
@@ -64,6 +66,7 @@ export function createProgram(options: ProgramOptions, firstWord?: string): Comm
   program.addCommand(createServerCommand(options));
   program.addCommand(createDevCommand(options.develop));
   program.addCommand(createNewCommand(options.create));
+  program.addCommand(createAddCommand(options.add));
   program.addCommand(createConnectCommand(options.connect));
   program.addCommand(createTestServerCommand(options.serveTests));
   if (!program.commands.some((command) => command.name() === firstWord)) {

@@ -5,9 +5,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { parseEnv } from "node:util";
 import { parse as parseToml } from "smol-toml";
 import { decodeText } from "#base/decode-text";
+import { parseEnvText } from "#libraries/serve/env-file";
 import { usageError } from "../operator/operator-error.ts";
 import { splitList } from "../operator/operator-values.ts";
 import { findLogin } from "./saved-logins.ts";
@@ -135,7 +135,7 @@ export function findOperatorTargets(
 function withDotEnv(variables: EnvironmentVariables, warn: Warn): EnvironmentVariables {
   // Skip `.env` if it is a folder, as it often is in Python projects.
   const isFolder = existsSync(".env/");
-  const beside = parseEnv((isFolder ? undefined : readOptional(".env", { warn })) ?? "");
+  const beside = parseEnvText((isFolder ? undefined : readOptional(".env", { warn })) ?? "");
   const all = Object.entries({ ...beside, ...variables });
   return Object.fromEntries(all.filter(([, value]) => value !== undefined && value !== ""));
 }

@@ -36,6 +36,9 @@ stet invocations operations stop op_1… --yes
 stet new shop
 stet new shop --language python
 stet new support --template agent
+stet add
+stet add apps/web --package-manager pnpm
+stet add --language python --no-install
 stet connect 9080 --to localhost:8080
 stet connect http://localhost:9081 --to stet-1:8080 --name laptop
 stet connect 9082 --to stet-1:8080 --name orders-v42 --share 10%

@@ -32,7 +32,7 @@ const WRAPPED_WIDTH_MIN = 20;
 /** Top-level commands by help topic. The first topic gets all commands that are not listed. */
 const TOPICS: Readonly<Record<string, string>> = {
   "Calls and their state:": "",
-  "Develop:": "new dev test-server connect replay",
+  "Develop:": "new add dev test-server connect replay",
   "Services and what drives them:":
     "services deployments releases schedules subscriptions kafka-clusters events change-feed " +
     "rules vqueues contracts",

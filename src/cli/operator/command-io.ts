@@ -66,7 +66,11 @@ export function createCommandIo(terminal: Terminal, options: CommandIoOptions): 
 }
 
 /** Prints why a command failed, and returns its exit code. */
-export function printFailure(terminal: Terminal, error: unknown, isJson: boolean): ExitCode {
+export function printFailure(
+  terminal: Pick<Terminal, "note">,
+  error: unknown,
+  isJson: boolean,
+): ExitCode {
   const { code, message, hint, exitCode } = toCommandFailure(error);
   if (isJson) terminal.note(JSON.stringify({ error: { code, message, hint } }));
   else {

@@ -220,6 +220,11 @@ export const COMMAND_ERRORS = defineErrors({
     meaning: "The command did not find what you named",
     advice: "Correct the name; the matching list command shows all",
   },
+  INSTALL_FAILED: {
+    status: 500,
+    meaning: "The package manager could not add the library to the app",
+    advice: 'Mend what it has reported, and run "stet add" again',
+  },
   DEPLOYMENT_IN_USE: {
     status: 409,
     retryable: true,

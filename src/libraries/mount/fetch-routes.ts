@@ -24,6 +24,11 @@ export interface MountOptions extends Omit<FetchEndpointOptions, "identityKeys">
 const NO_KEYS =
   "This app cannot check Stet's signatures. Set REQUEST_IDENTITY_KEYS to the publickeyv1_… that " +
   "your nodes log at their start. In development, set STET_DEV=1, without NODE_ENV=production";
+const UNSIGNED =
+  "This app takes unsigned requests, so anybody who reaches it can run its handlers. " +
+  "In production, set REQUEST_IDENTITY_KEYS";
+/** A hot reload loads this module again, so the process remembers the warning on `globalThis`. */
+const HAS_WARNED = Symbol.for("stet.mount.hasWarnedOfUnsigned");
 /** The first follows each hot reload. The second follows the node's test for open endpoints. */
 const ROUTINE_WARNING = /^Accepting requests without|missing header: x-restate-signature-scheme/;
 
@@ -71,6 +76,7 @@ function createEndpoint(options: MountOptions): Route {
   try {
     const identityKeys = readIdentityKeys(options.identityKeys, REQUEST_IDENTITY_KEYS);
     if (identityKeys === undefined && !isDevelopment) throw new TypeError(NO_KEYS);
+    if (identityKeys === undefined) warnOfUnsignedRequests();
     return createEndpointHandler({ ...options, identityKeys, logger } as FetchEndpointOptions);
   } catch (error) {
     const { message } = error as Error;
@@ -81,6 +87,12 @@ function createEndpoint(options: MountOptions): Route {
       return Response.json({ code: "MOUNT_NOT_CONFIGURED", message }, { status: 503 });
     };
   }
+}
+
+function warnOfUnsignedRequests(): void {
+  if (Reflect.get(globalThis, HAS_WARNED) === true) return;
+  Reflect.set(globalThis, HAS_WARNED, true);
+  console.warn(`[stet] ${UNSIGNED}`);
 }
 
 /** The SDK would log two lines for each step, since each is an attempt of its own. */

@@ -19,8 +19,9 @@ const BLOCK = /^```(\w*)\n(.*?)^```$/gms;
 
 /** Reads the README, `docs/` without `PRODUCTION_PAGE`, and the page about deploying, in order. */
 export function readCodeBlocks(): readonly CodeBlock[] {
-  // `make web-apps` runs the pages about web apps, whose blocks need a framework.
-  const exclude = (path: string) => /node_modules|examples\/shop-|web-apps\.md/.test(path);
+  // `make first-apps` runs the pages about web apps, whose blocks need a framework.
+  const exclude = (path: string) =>
+    /node_modules|examples\/shop-|(web-apps|ci-and-containers)\.md/.test(path);
   const manual = globSync("docs/**/*.md", { cwd: ROOT, exclude }).sort();
   const pages = ["README.md", ...manual, DEPLOYING];
   return pages.filter((page) => page !== PRODUCTION_PAGE).flatMap(readBlocksOf);

@@ -1,7 +1,7 @@
 /** The machines, ways to install Stet and languages that are tried: each with one of the others. */
 import { join } from "node:path";
 import { transformSync } from "esbuild";
-import { PROJECT_TEMPLATES, readTemplate } from "#cli/dev/templates";
+import { PROJECT_TEMPLATES, readTemplate } from "#cli/project/templates";
 import { archivePath, makeArchive } from "../../../deploy/packages/archive.ts";
 import { packForNpm } from "../../../deploy/packages/npm-package.ts";
 import { ROOT } from "../../../deploy/packages/places.ts";
@@ -113,7 +113,9 @@ export const CELLS: readonly Cell[] = [
 
 /** The templates' first service in JavaScript, for a project that has `stet` and no library. */
 export const JAVASCRIPT = transformSync(
-  readTemplate("greeter", "typescript", "shop").get(TYPESCRIPT.source) as string,
+  readTemplate("greeter", "typescript", { name: "shop", library: "" }).get(
+    TYPESCRIPT.source,
+  ) as string,
   { loader: "ts" },
 ).code.replace('"stet-library/serve"', '"stet/serve"');
 

@@ -9,7 +9,6 @@ import {
   copyFromBuild,
   LIBRARY_TARBALL,
   LIBRARY_WHEEL,
-  makeLibraryRepository,
 } from "../../../deploy/packages/library-release.ts";
 import { packForNpm } from "../../../deploy/packages/npm-package.ts";
 import { type Architecture, OUTPUT, ROOT, VERSION } from "../../../deploy/packages/places.ts";
@@ -72,10 +71,7 @@ export const KINDS: readonly Kind[] = [
   },
   {
     name: "library",
-    make: async () => [
-      ...[LIBRARY_TARBALL, LIBRARY_WHEEL].map(copyFromBuild),
-      await makeLibraryRepository(),
-    ],
+    make: async () => [LIBRARY_TARBALL, LIBRARY_WHEEL].map(copyFromBuild),
     tryOut: tryNpmLibrary,
   },
   {

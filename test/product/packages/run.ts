@@ -17,7 +17,7 @@ Makes packages, which lie in .build/packages then. Installs each into an empty f
 with it, calls handlers, restarts it, calls them again, and removes it. "emulated" is the archive
 for another processor, "service" the Debian package in a system that boots, "engine" the image in
 Podman; what this machine lacks for them is named. "library" and "wheel" are stet-library for npm
-and pip, from a file and from git. "templates" runs the tests of each project of stet new.
+and pip, from their files. "templates" runs the tests of each project of stet new.
 "production" runs docs/production.md in a system that boots.
 
 Options:

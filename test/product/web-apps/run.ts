@@ -43,7 +43,6 @@ async function play(
   const installed = join(work, `shop-${name}`);
   const filter = (path: string) => !LEFTOVERS.includes(basename(path));
   cpSync(join(ROOT, "docs", "examples", `shop-${name}`), installed, { recursive: true, filter });
-  cpSync(join(work, "package", ".build", "library"), installed, { recursive: true });
   // A visit has no network, so it cannot install the framework that the manual assumes.
   const needsDjango = stages.includes("manual") && SHOPS[name]?.heading === "Django";
   const more = needsDjango ? [".venv/bin/pip install django==5.2.20"] : [];

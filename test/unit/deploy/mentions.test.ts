@@ -51,6 +51,7 @@ const program = createProgram({
   connect: async () => undefined,
   develop: async () => undefined,
   create: async () => undefined,
+  add: async () => undefined,
   serveTests: async () => undefined,
   runServer: async () => undefined,
   // Commands are looked at and not run.

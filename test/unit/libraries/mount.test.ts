@@ -26,6 +26,7 @@ test.each<[Record<string, string>, number]>([
   const log = vi.fn();
   for (const level of ["info", "warn", "error"] as const)
     vi.spyOn(console, level).mockImplementation(log);
+  Reflect.deleteProperty(globalThis, Symbol.for("stet.mount.hasWarnedOfUnsigned"));
   const { GET } = nextRoute({ services: [] });
   for (const name of ["NODE_ENV", "STET_DEV", "REQUEST_IDENTITY_KEYS", "RESTATE_LOGGING"]) {
     vi.stubEnv(name, variables[name]);
@@ -35,7 +36,11 @@ test.each<[Record<string, string>, number]>([
 
   expect(response.status).toBe(status);
   expect(await response.text()).not.toContain("secret");
-  expect(log).toHaveBeenCalledTimes(status === 503 ? 1 : 0);
+  expect(log).toHaveBeenCalledTimes(status === 401 ? 0 : 1);
+  // A hot reload creates the mount again.
+  await nextRoute({ services: [] }).GET(new Request("http://localhost/discover", { headers }));
+  const warnings = log.mock.calls.filter(([text]) => /takes unsigned requests/.test(text));
+  expect(warnings).toHaveLength(status === 200 ? 1 : 0);
 });
 
 test("a hot reload changes a limit whose module had failed before its service", async () => {

@@ -22,6 +22,7 @@ from ._context import (
 )
 from ._definitions import Service, VirtualObject, Workflow
 from ._draft_writer import Draft
+from ._env_file import load_env
 from ._failures import ErrorInfo, Retry, StepInfo
 from ._fan_out import ItemError, ItemFailure, ItemSuccess, Progress, Task
 from ._jobs import Failure
@@ -111,6 +112,7 @@ __all__ = [
     "handler_metadata",
     "heartbeat",
     "limit",
+    "load_env",
     "metadata",
     "serve",
     "task",

@@ -16,6 +16,10 @@ _NO_KEYS = (
     "This app cannot check Stet's signatures. Set REQUEST_IDENTITY_KEYS to the publickeyv1_… that "
     "your nodes log at their start. In development, set STET_DEV=1"
 )
+_UNSIGNED = (
+    "This app takes unsigned requests, so anybody who reaches it can run its handlers. "
+    "In production, set REQUEST_IDENTITY_KEYS"
+)
 #: This is below the size of the usual pools of database connections.
 _ASGI_CONCURRENCY = 8
 #: Each call holds one of the few threads or workers that also serve pages.
@@ -64,7 +68,10 @@ def asgi(
         except Exception as error:
             # The SDK does not export its error for a key.
             return _refusing(f"A public key is damaged: {error}. Copy it from a node's log again")
-        return unchecked if os.environ.get("STET_DEV") == "1" else _refusing(_NO_KEYS)
+        if os.environ.get("STET_DEV") != "1":
+            return _refusing(_NO_KEYS)
+        report(_UNSIGNED)
+        return unchecked
 
     async def app(scope: Any, receive: Any, send: Any) -> None:
         if scope["type"] == "http":

@@ -1,4 +1,4 @@
-/** Tries `stet new` of an installed package. */
+/** Tries `stet new` and `stet add` of an installed package. */
 import assert from "node:assert/strict";
 import {
   chmodSync,
@@ -16,9 +16,9 @@ import { ROOT, VERSION } from "../../../../deploy/packages/places.ts";
 import { runCommand } from "../../../../deploy/packages/run-command.ts";
 import { inUserFolder, type Run } from "./user-folder.ts";
 
-const VENDORED = {
-  typescript: `vendor/stet-library-${VERSION}.tgz`,
-  python: `vendor/stet_library-${VERSION}-py3-none-any.whl`,
+const LIBRARIES = {
+  typescript: `stet-library-${VERSION}.tgz`,
+  python: `stet_library-${VERSION}-py3-none-any.whl`,
 };
 const PAGE = "public/stet-page.js";
 
@@ -32,13 +32,20 @@ export async function checkNewProjects([program, ...words]: Command, root = "/")
   try {
     // In an image, the command runs as another user.
     chmodSync(folder, 0o777);
-    for (const [language, vendored] of Object.entries(VENDORED)) {
+    for (const [language, library] of Object.entries(LIBRARIES)) {
       const project = join(folder, language);
       const flags = ["--template", "agent", "--language", language, "--no-install"];
-      await runCommand(program, [...words, "new", `/${relative(root, project)}`, ...flags]);
-      const files = [...["common", language].flatMap(listTemplate), vendored, PAGE];
+      const seen = `/${relative(root, project)}`;
+      await runCommand(program, [...words, "new", seen, ...flags]);
+      const files = [...["common", language].flatMap(listTemplate), "vendor", PAGE];
       const lost = files.filter((file) => !existsSync(join(project, file)));
       if (lost.length > 0) throw new Error(`stet new does not write ${lost.join(", ")}`);
+      rmSync(join(project, "vendor"), { recursive: true });
+      const added = await runCommand(program, [...words, "add", seen, "--no-install", "--json"]);
+      const copy = readFileSync(join(project, JSON.parse(added).file));
+      const built = readFileSync(join(ROOT, ".build", "library", library));
+      // A package from git has the last commit, whose library may differ from the built one.
+      assert.deepEqual(copy.subarray(0, 2), built.subarray(0, 2), "stet add copies no archive");
     }
   } finally {
     rmSync(folder, { recursive: true });
@@ -54,7 +61,7 @@ function listTemplate(part: string): string[] {
 /** Creates each template in each language as a user does, and tries a clone of it. */
 export async function tryTemplates(stet: string): Promise<void> {
   for (const template of ["greeter", "agent"]) {
-    for (const language of Object.keys(VENDORED)) {
+    for (const language of Object.keys(LIBRARIES)) {
       await inUserFolder(
         ["node22", "npm10", "python3.11"],
         async (folder, run) => {
@@ -81,7 +88,7 @@ async function tryClone(folder: string, language: string, run: Run): Promise<voi
   const [, script] = /## Install and test it.*?```sh\n(.*?)```/s.exec(readme) ?? [];
   assert.ok(script, "The README does not say how to install and test the project");
   await inClone(script);
-  writeFileSync(join(folder, "clone", ".env"), "PORT=0\nSECRET=from-the-file\n");
+  writeFileSync(join(folder, "clone", ".env"), "\uFEFFSECRET=from-the-file\rPORT=0\r", "utf16le");
   const show =
     language === "python"
       ? `.venv/bin/python -c 'import app, os; print(os.environ["SECRET"])'`

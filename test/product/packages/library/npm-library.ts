@@ -11,11 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import process from "node:process";
-import {
-  LIBRARY_REPOSITORY,
-  LIBRARY_TAG,
-  LIBRARY_TARBALL,
-} from "../../../../deploy/packages/library-release.ts";
+import { LIBRARY_TARBALL } from "../../../../deploy/packages/library-release.ts";
 import { ROOT } from "../../../../deploy/packages/places.ts";
 import { runCommand } from "../../../../deploy/packages/run-command.ts";
 import description from "../../../../package.json" with { type: "json" };
@@ -25,7 +21,6 @@ import { inUserFolder, type Run } from "./user-folder.ts";
 const SDK = "@restatedev/restate-sdk";
 const OUR_COMPILER = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const THEIR_COMPILER = join("node_modules", "typescript", "bin", "tsc");
-const GIT_ADDRESS = `git+file://${LIBRARY_REPOSITORY}#${LIBRARY_TAG}`;
 const MODULES = ["index.js", "page.js", "serve.js", "mount.js", "testing.js"];
 /** docs/installing.md states the highest of these ceilings. */
 const MODULE_BYTES: SizeBound = {
@@ -66,19 +61,15 @@ const STRICT = [
 const NODENEXT = [...STRICT, "--module", "nodenext", "application.mts", "application.cts"];
 const BUNDLER = [...STRICT, "--module", "preserve", "--moduleResolution", "bundler", "bundled.ts"];
 
-/** Tries the file and the git address, with two versions each of Node, npm and TypeScript. */
+/** Tries the file with two versions each of Node, npm and TypeScript. */
 export async function tryNpmLibrary(): Promise<void> {
   await inUserFolder(["node22", "npm10"], async (folder, run) => {
-    await install(folder, run, GIT_ADDRESS);
-    await run("npm", "uninstall", "stet-library");
     await install(folder, run, LIBRARY_TARBALL);
     await run("npm", "install", "typescript@5.9");
     await useLibrary(run, THEIR_COMPILER);
   });
   await inUserFolder(["node24", "npm11"], async (folder, run) => {
     await install(folder, run, LIBRARY_TARBALL);
-    await run("npm", "uninstall", "stet-library");
-    await install(folder, run, GIT_ADDRESS);
     await useLibrary(run, OUR_COMPILER);
   });
 }

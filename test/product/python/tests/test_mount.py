@@ -24,16 +24,21 @@ from stet._mount_response import Response
     ],
 )
 def test_unsigned_discovery(
-    monkeypatch: pytest.MonkeyPatch, variables: dict[str, str], status: int
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+    variables: dict[str, str],
+    status: int,
 ) -> None:
     client = httpx2.AsyncClient(transport=httpx2.ASGITransport(stet.asgi([])))
     monkeypatch.setattr("os.environ", variables)
     headers = {"accept": "application/vnd.restate.endpointmanifest.v3+json"}
 
-    response = asyncio.run(client.get("http://localhost/api/stet/discover", headers=headers))
+    for _ in range(2):
+        response = asyncio.run(client.get("http://localhost/api/stet/discover", headers=headers))
 
     assert response.status_code == status
     assert "secret" not in response.text
+    assert capsys.readouterr().err.count("takes unsigned requests") == (status == 200)
 
 
 @pytest.mark.parametrize(

@@ -118,6 +118,7 @@ export function createTestProgram(options: FakeOptions, firstWord?: string) {
       connect: async () => undefined,
       develop: async () => undefined,
       create: async () => undefined,
+      add: async () => undefined,
       serveTests: async () => undefined,
       runServer: async () => undefined,
       operators,

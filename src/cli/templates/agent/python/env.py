@@ -1,5 +1,5 @@
 """Loads `.env`. The app imports this before the modules that read variables."""
 
-from dotenv import load_dotenv
+import stet
 
-load_dotenv(".env")
+stet.load_env()

@@ -3,9 +3,8 @@ from datetime import timedelta
 
 import restate
 import stet
-from dotenv import load_dotenv
 
-load_dotenv(".env")
+stet.load_env()
 
 greeter = restate.Service("Greeter")
 

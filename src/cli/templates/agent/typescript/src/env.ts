@@ -1,4 +1,4 @@
 // The app imports this before the modules that read variables.
-import { existsSync } from "node:fs";
+import { loadEnv } from "stet-library/serve";
 
-if (existsSync(".env")) process.loadEnvFile();
+loadEnv();

@@ -1,8 +1,7 @@
-import { existsSync } from "node:fs";
 import * as restate from "@restatedev/restate-sdk";
-import { serve } from "stet-library/serve";
+import { loadEnv, serve } from "stet-library/serve";
 
-if (existsSync(".env")) process.loadEnvFile();
+loadEnv();
 
 const greeter = restate.service({
   name: "Greeter",

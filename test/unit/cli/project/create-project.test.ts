@@ -11,10 +11,10 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createProject } from "#cli/dev/create-project";
 import { findServiceStartCommand } from "#cli/dev/find-command";
-import { PROJECT_TEMPLATES } from "#cli/dev/templates";
 import type { Language, TemplateName } from "#cli/new-command";
+import { createProject } from "#cli/project/create-project";
+import { PROJECT_TEMPLATES } from "#cli/project/templates";
 import { VERSION } from "#platform/version";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -64,18 +64,22 @@ test.each([
 });
 
 test.each([
-  ["agent", "typescript", "package.json", `"file:vendor/${TARBALL}"`, TARBALL],
-  ["agent", "python", "requirements.txt", `vendor/${WHEEL}`, WHEEL],
-  ["greeter", "python", "requirements.txt", `vendor/${WHEEL}`, WHEEL],
+  ["agent", "typescript", "package.json", '"file:vendor/', TARBALL],
+  ["agent", "python", "requirements.txt", "./vendor/", WHEEL],
+  ["greeter", "python", "requirements.txt", "./vendor/", WHEEL],
 ] as const)(
   "the %s in %s gets the library that %s names",
   (template, language, list, line, file) => {
     expect(create(language, undefined, template)).toBe(0);
 
-    expect(readFileSync(join(folder, list), "utf8")).toContain(line);
-    expect(readdirSync(join(folder, "vendor"))).toEqual([file]);
-    expect(readFileSync(join(folder, "vendor", file), "utf8")).toBe(file);
-    expect(existsSync(join(folder, PROJECT_TEMPLATES[template][language].main))).toBe(true);
+    const [copy = "", ...others] = readdirSync(join(folder, "vendor"));
+    expect(readFileSync(join(folder, list), "utf8")).toContain(line + copy);
+    expect(others).toEqual([]);
+    expect(readFileSync(join(folder, "vendor", copy), "utf8")).toBe(file);
+    const { main } = PROJECT_TEMPLATES[template][language];
+    const handlers = template === "agent" ? main.replace("app", "chat") : main;
+    expect(readFileSync(join(folder, "AGENTS.md"), "utf8")).toContain(`\`${handlers}\``);
+    expect(existsSync(join(folder, main))).toBe(true);
   },
 );
 

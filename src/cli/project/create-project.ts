@@ -1,14 +1,10 @@
 /** `stet new`: generates a project folder with a first service. */
-import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative, resolve } from "node:path";
 import type { Language, TemplateName } from "../new-command.ts";
-import {
-  LIBRARY_FOLDER,
-  PROJECT_TEMPLATES,
-  type ProjectTemplate,
-  readTemplate,
-} from "./templates.ts";
+import { type Environment, runInstaller } from "./run-installer.ts";
+import { PROJECT_TEMPLATES, type ProjectTemplate, readTemplate } from "./templates.ts";
+import { readLibrary, readPageModule } from "./vendored-library.ts";
 
 export interface NewProjectOptions {
   readonly folder: string;
@@ -18,7 +14,7 @@ export interface NewProjectOptions {
   readonly library?: string;
   /** Whether to install the project's dependencies. */
   readonly installs: boolean;
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly environment: Environment;
   readonly write: (text: string) => void;
 }
 
@@ -27,7 +23,7 @@ const NO_CONTENT = new Set([".git", ".DS_Store"]);
 
 /** Creates the project, and returns the exit code. */
 export function createProject(options: NewProjectOptions): 0 | 1 {
-  const { folder, language, installs, environment, write, library = LIBRARY_FOLDER } = options;
+  const { folder, language, installs, environment, write, library } = options;
   const path = resolve(folder);
   const template = withPackageManager(PROJECT_TEMPLATES[options.template][language], environment);
   mkdirSync(path, { recursive: true });
@@ -41,9 +37,11 @@ export function createProject(options: NewProjectOptions): 0 | 1 {
       .toLowerCase()
       .replaceAll(/[^a-z0-9-]+/g, "-") || "service";
   // Everything is read first, so that a damaged installation leaves no half project.
-  const files = new Map<string, string | Buffer>(readTemplate(options.template, language, name));
-  for (const file of template.vendored)
-    files.set(file, readFileSync(join(library, basename(file))));
+  const vendored = readLibrary(language, library);
+  const texts = readTemplate(options.template, language, { name, library: vendored.path });
+  const files = new Map<string, string | Buffer>(texts);
+  for (const file of template.hasPage ? [vendored, readPageModule(library)] : [vendored])
+    files.set(file.path, file.content);
   for (const [file, content] of files) {
     mkdirSync(dirname(join(path, file)), { recursive: true });
     // Not every package manager keeps the modes of files, so the first line decides.
@@ -66,10 +64,7 @@ export function createProject(options: NewProjectOptions): 0 | 1 {
  * Selects the package manager: the one that runs this command, as in `pnpm stet new`, or else the
  * first that is installed.
  */
-function withPackageManager(
-  template: ProjectTemplate,
-  environment: NewProjectOptions["environment"],
-): ProjectTemplate {
+function withPackageManager(template: ProjectTemplate, environment: Environment): ProjectTemplate {
   const { npm_config_user_agent: agent = "", PATH = "" } = environment;
   const isThere = (name: string): boolean =>
     PATH.split(delimiter).some((folder) => existsSync(join(folder, name)));
@@ -86,7 +81,7 @@ function withPackageManager(
  * Returns the command with which the user can run Stet in the new folder. A bare `stet` may not
  * work, since package managers add it to the PATH only for their child processes.
  */
-function callStet(folder: string, environment: NewProjectOptions["environment"]): string {
+function callStet(folder: string, environment: Environment): string {
   const { npm_config_user_agent: agent = "" } = environment;
   if (agent.startsWith("npm/")) return "npx stet";
   const above = join(relative(folder, process.cwd()), "node_modules", ".bin", "stet");
@@ -100,14 +95,10 @@ function install(
   { environment, write }: NewProjectOptions,
 ) {
   for (const [index, words] of install.entries()) {
-    const [program = "", ...parameters] = words;
     write(`Running ${words.join(" ")}\n`);
-    const spawnOptions = { cwd: folder, env: environment, stdio: "inherit" } as const;
-    const { error, status } = spawnSync(program, parameters, spawnOptions);
-    if (status === 0) continue;
-    const isMissing = (error as NodeJS.ErrnoException | undefined)?.code === "ENOENT";
-    const reason = isMissing ? `there is no ${program} on this machine` : error?.message;
-    write(`That failed${reason === undefined ? "" : `: ${reason}`}\n`);
+    const reason = runInstaller(words, { cwd: folder, env: environment, stdio: "inherit" });
+    if (reason === undefined) continue;
+    write(`That failed: ${reason}\n`);
     return install.slice(index);
   }
   return [];

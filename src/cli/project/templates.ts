@@ -10,8 +10,8 @@ export interface ProjectTemplate {
   readonly install: readonly (readonly string[])[];
   /** The main source file, which the user edits first. */
   readonly main: string;
-  /** The files of the built library that the project gets, by their paths in the project. */
-  readonly vendored: readonly string[];
+  /** Whether it has a web page, which needs a copy of `stet-library/page`. */
+  readonly hasPage: boolean;
 }
 
 const NPM = [["npm", "install", "--no-fund", "--no-audit"]];
@@ -19,18 +19,15 @@ const PIP = [
   ["python3", "-m", "venv", ".venv"],
   [".venv/bin/python", "-m", "pip", "install", "--quiet", "-r", "requirements.txt"],
 ];
-const TARBALL = `vendor/stet-library-${VERSION}.tgz`;
-const WHEEL = `vendor/stet_library-${VERSION}-py3-none-any.whl`;
-const PAGE = "public/stet-page.js";
 
 export const PROJECT_TEMPLATES = {
   greeter: {
-    typescript: { main: "src/app.ts", install: NPM, vendored: [TARBALL] },
-    python: { main: "app.py", install: PIP, vendored: [WHEEL] },
+    typescript: { main: "src/app.ts", install: NPM, hasPage: false },
+    python: { main: "app.py", install: PIP, hasPage: false },
   },
   agent: {
-    typescript: { main: "src/app.ts", install: NPM, vendored: [TARBALL, PAGE] },
-    python: { main: "app.py", install: PIP, vendored: [WHEEL, PAGE] },
+    typescript: { main: "src/app.ts", install: NPM, hasPage: true },
+    python: { main: "app.py", install: PIP, hasPage: true },
   },
 } as const satisfies Record<TemplateName, Record<Language, ProjectTemplate>>;
 
@@ -39,19 +36,15 @@ const TEMPLATES = fileURLToPath(
   new URL(IS_BUNDLE ? "./templates" : "../templates", import.meta.url),
 );
 
-/** The build puts the library's packages here. They are in no registry, so projects get a copy. */
-export const LIBRARY_FOLDER = fileURLToPath(
-  new URL(IS_BUNDLE ? "./library" : "../../../.build/library", import.meta.url),
-);
-
 /**
  * Returns the texts of a project by their paths: those of `common`, and those of its language,
- * which win. `{{name}}` stands for the project's name, and `{{version}}` for that of the library.
+ * which win. `{{name}}` stands for the project's name, `{{library}}` for the path of the library's
+ * file, and `{{version}}` for the version of Stet.
  */
 export function readTemplate(
   template: TemplateName,
   language: Language,
-  name: string,
+  { name, library }: { readonly name: string; readonly library: string },
 ): ReadonlyMap<string, string> {
   const common = join(TEMPLATES, template, "common");
   const folders = [...(existsSync(common) ? [common] : []), join(TEMPLATES, template, language)];
@@ -64,7 +57,10 @@ export function readTemplate(
       files.set(
         // The build adds this ending to the files that npm would drop, such as `.gitignore`.
         path.slice(folder.length + 1).replace(/\.packed$/, ""),
-        text.replaceAll("{{name}}", name).replaceAll("{{version}}", VERSION),
+        text
+          .replaceAll("{{name}}", name)
+          .replaceAll("{{library}}", library)
+          .replaceAll("{{version}}", VERSION),
       );
     }
   }
