@@ -33,7 +33,7 @@ export function createAddCommand(run: (request: AddCommandArguments) => Promise<
     .addHelpText(
       "after",
       "\nExit code: 0 when the app has the library, 1 if the install fails, 2 if the command\n" +
-        "cannot tell what to do. After a failure, the app's files are as they were.",
+        "cannot tell what to do. A failure restores the manifest, the lock file and vendor.",
     )
     .action(async (folder: string, options: Omit<AddCommandArguments, "folder">) => {
       await run({ folder, ...options });

@@ -1,4 +1,4 @@
-/** Finds the language and the package manager of an app. It refuses where it would have to guess. */
+/** Finds the language and the package manager of an app. It refuses rather than guess. */
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type AddCommandArguments, PACKAGE_MANAGERS, type PackageManager } from "../add-command.ts";

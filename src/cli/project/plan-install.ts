@@ -23,12 +23,17 @@ const ADD = {
   pnpm: ["pnpm", "add", "--ignore-workspace-root-check"],
   yarn: ["yarn", "add"],
 } as const;
-/**
- * Matches a requirement of the library, up to its markers or comment: by name, as a wheel, or from
- * a git address.
- */
-const REQUIREMENT =
-  /^[ \t]*(?:stet[-_.]library(?![\w.-])|[^#\s]*stet_library-\d|(?:-e )?git\+\S*src\/libraries\/python).*?(?=[ \t]*(?:;|[ \t]#|$))/gim;
+/** A requirement names the library by its name, by its wheel, or by a git address. */
+const SPELLINGS = [
+  /stet[-_.]library(?![\w.-])/,
+  /[^#\s]*stet_library-\d/,
+  /(?:-e )?git\+\S*src\/libraries\/python/,
+].map(({ source }) => source);
+/** Matches such a requirement, up to its markers or its comment. */
+const REQUIREMENT = new RegExp(
+  `^[ \\t]*(?:${SPELLINGS.join("|")}).*?(?=[ \\t]*(?:;|[ \\t]#|$))`,
+  "gim",
+);
 
 /**
  * @param library the path of the library's file in the app

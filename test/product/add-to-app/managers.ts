@@ -26,11 +26,12 @@ const OLD_TARBALL = `mkdir package vendor
 echo '{ "name": "stet-library", "version": "${VERSION}" }' >package/package.json
 tar -czf vendor/${TARBALL} package && rm -r package
 echo '{ "name": "app", "version": "1.0.0", "private": true }' >package.json`;
-const OLD_WHEEL = `info=stet_library-${VERSION}.dist-info && mkdir $info vendor && touch $info/RECORD
+const OLD_WHEEL = `info=stet_library-${VERSION}.dist-info
+mkdir $info vendor && touch $info/RECORD
 printf 'Metadata-Version: 2.1\\nName: stet-library\\nVersion: ${VERSION}\\n' >$info/METADATA
 printf 'Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n' >$info/WHEEL
 python3 -m zipfile -c vendor/${WHEEL} $info && rm -r $info`;
-const IGNORED = "node_modules .venv .yarn .pnp.*".replaceAll(" ", "\\n");
+const IGNORED = ["node_modules", ".venv", ".yarn", ".pnp.*"].join("\n");
 const IMPORT = `-e 'require("stet-library/mount").nextRoute({ services: [] })'`;
 const USE_PYTHON = ".venv/bin/python -c 'import stet; stet.asgi([])'";
 
@@ -39,7 +40,7 @@ function forNode(programs: Program[], add: string, lockFile: string, install: st
     programs: ["node22", ...programs],
     create: `${OLD_TARBALL}\n${add} stet-library@file:vendor/${TARBALL}`,
     lockFile,
-    spoil: `sed -i 's|"dependencies": {|&"lost": "file:lost.tgz",|' package.json`,
+    spoil: `sed -i 's|"dependencies": *{|&"lost": "file:lost.tgz",|' package.json`,
     install,
     use: `${lockFile === "yarn.lock" ? "yarn " : ""}node ${IMPORT}`,
   };

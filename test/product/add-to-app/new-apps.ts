@@ -17,7 +17,7 @@ interface NewApp {
   readonly image: string;
   /** What the base image has, and what the developer has besides. */
   readonly base: readonly Program[];
-  readonly developer: Program;
+  readonly developer: readonly Program[];
   /** Creates the folder `shop`. */
   readonly create: string;
   /** Prepares the database in the container. */
@@ -29,9 +29,11 @@ export const APPS: Readonly<Record<string, NewApp>> = {
     heading: "Next.js",
     image: "node:22-slim",
     base: ["node22", "npm10"],
-    developer: "pnpm10",
-    // The usual first page would download its fonts.
-    create: `pnpm dlx create-next-app@16.5.3 shop --yes --use-pnpm --empty --ts --app \\
+    developer: ["stet"],
+    // The app pins its pnpm, so the developer installs the one that CI and the image get. The usual
+    // first page would download its fonts.
+    create: `npm install --global pnpm@10
+      pnpm dlx create-next-app@16.4.3 shop --yes --use-pnpm --empty --ts --app \\
       --no-tailwind --no-linter --no-src-dir --disable-git`,
     migrate: "true",
   },
@@ -39,7 +41,7 @@ export const APPS: Readonly<Record<string, NewApp>> = {
     heading: "Django",
     image: "python:3.11-slim",
     base: ["python3.11"],
-    developer: "uv",
+    developer: ["uv", "stet"],
     create: `uv init shop --no-package && cd shop && uv add django==5.2.20
       uv run django-admin startproject shop .`,
     migrate: ".venv/bin/python manage.py migrate",
@@ -53,7 +55,7 @@ const [GUIDE, SHIPPING] = ["web-apps.md", "ci-and-containers.md"];
 export async function tryNewApp(app: NewApp, work: string, isBuilt: boolean): Promise<void> {
   const { heading, base } = app;
   const [folder, clone, image] = [join(work, "shop"), join(work, "clone"), join(work, "image")];
-  const laptop = await createMachine(join(work, "laptop"), [...base, app.developer, "stet"]);
+  const laptop = await createMachine(join(work, "laptop"), [...base, ...app.developer]);
   await shell(app.create, work, laptop);
   const [add = "", , request = ""] = commandsOf(DOCS, heading, GUIDE);
   assert.match(await shell(add, folder, laptop), new RegExp(`mount handlers in ${heading}`));

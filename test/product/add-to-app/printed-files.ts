@@ -5,7 +5,7 @@ import { join, matchesGlob, relative } from "node:path";
 import { ROOT } from "../../../deploy/packages/places.ts";
 import { shell } from "./machine.ts";
 
-/** The folders that the step "Install Stet" has added to the path, by its text. It takes minutes. */
+/** The step "Install Stet" takes minutes, so this keeps the folder that each text of it adds. */
 const installed = new Map<string, string>();
 
 /**
