@@ -36,6 +36,7 @@ const THIS_FILE = "test/tidy/banned.test.ts";
 const COMPOSITION = new Set([
   "src/main.ts",
   "src/serve.ts",
+  "src/libraries/serve/env-file.ts",
   "src/libraries/serve/serve.ts",
   "src/libraries/mount/fetch-routes.ts",
 ]);
