@@ -34,8 +34,8 @@ async function installStet(script: string, clone: string, variables: NodeJS.Proc
   const job = {
     RUNNER_TEMP: temporary,
     GITHUB_PATH: join(temporary, "path"),
-    STET_REPOSITORY: ROOT,
-    STET_REVISION: /[0-9a-f]{12}/.exec(version)?.[0],
+    SERVER_REPOSITORY: ROOT,
+    SERVER_REVISION: /[0-9a-f]{12}/.exec(version)?.[0],
   };
   await shell(script, clone, { ...variables, ...job });
   return readFileSync(job.GITHUB_PATH, "utf8").trim();
