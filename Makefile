@@ -13,7 +13,7 @@ PURE = $(patsubst %/tsconfig.json,%,$(wildcard $(addsuffix /tsconfig.json, \
   cluster/base cluster/raft cluster/partitioning src/core/* src/runtime/invoker/attempt src/console)))
 
 SOURCES = $(shell find src cluster proto -path src/cli/templates -prune -o \
-  -type f \( -name '*.ts' -o -name '*.js' \) -print 2>/dev/null)
+  -type f \( -name '*.ts' -o -name '*.js' -o -name providers.json \) -print 2>/dev/null)
 
 ORACLE = test/compat/conformance/node_modules/.stet-setup
 

@@ -69,6 +69,8 @@ function findBrokenRule(file: SourceFile, imported: Import): string | undefined 
     return `${where}: only ${nativeOwner} loads it`;
   }
   if (target === undefined || target.endsWith("package.json")) return undefined;
+  // Both libraries read this table.
+  if (target === "src/libraries/python/stet/providers.json") return undefined;
   if (target.startsWith("proto/gen/")) {
     const isEdge = file.path.endsWith("-codec.ts") || file.path.includes("/grpc/");
     return isEdge ? undefined : `${where}: generated code stops at …-codec.ts files and grpc/`;

@@ -1,6 +1,7 @@
 /** A `fetch` that sends each call to the node that leads its partition. */
 import { isConnectError } from "./connect-error.ts";
 import { type NodeAddress, NodePicker } from "./node-picker.ts";
+import { warnOfUnknown } from "./options.ts";
 import { partitionKeyOfRequest } from "./request-partition-key.ts";
 
 /** The options of `clusterFetch`. */
@@ -26,6 +27,7 @@ const AVOID_MS = 10_000;
  * @throws TypeError unless `urls` are all http or all https URLs
  */
 export function clusterFetch(options: ClusterFetchOptions): typeof fetch {
+  warnOfUnknown(options, "clusterFetch", "urls, fetch");
   const picker = new NodePicker(checkUrls(options.urls));
   return async (input, init) => {
     const send = options.fetch ?? fetch;

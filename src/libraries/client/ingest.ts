@@ -16,6 +16,7 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { loadProtobufCodecs } from "#core/messages/message";
 import { encodeRecord, ingestRequestCodec, ingestResponseCodec } from "./ingest-messages.ts";
+import { warnOfUnknown } from "./options.ts";
 import { startStopwatch } from "./stopwatch.ts";
 
 /** A one-way call of a handler: the sender gets no result. */
@@ -104,6 +105,8 @@ type Stream = ClientDuplexStream<Buffer, Buffer>;
  *   is refused, as after a break that may have outlasted the idempotency retention of a record
  */
 export async function ingest(options: IngestOptions): Promise<void> {
+  const known = "to, producer, token, records, onCommitted, onRefused, onRetry, signal";
+  warnOfUnknown(options, "ingest", known);
   await loadProtobufCodecs();
   const sender = new Sender(options);
   const onAbort = (): void => sender.fail(options.signal?.reason);

@@ -1,5 +1,6 @@
 /** Implements `streamOf`: a handler's calls of the built-in service `stet.streams`. */
 import { runAlone, wait } from "./operation.ts";
+import { RETRY_OPTIONS, warnOfUnknown } from "./options.ts";
 import type { HandlerStream, RunStep, StreamContext, StreamOptions } from "./stream-types.ts";
 import { streamCall, streamedStep } from "./streamed-step.ts";
 
@@ -13,12 +14,15 @@ const running = new WeakMap<StreamContext, string>();
 export function streamOf<Message = unknown>(
   context: StreamContext,
   stream: string,
-  { url }: StreamOptions = {},
+  options: StreamOptions = {},
 ): HandlerStream<Message> {
+  warnOfUnknown(options, "streamOf", "url");
+  const { url } = options;
   const call = <T>(method: string, parameter?: object) =>
     context.genericCall<object, T>(streamCall(stream, method, parameter));
   return {
     run: async (name, action, { reset, keep, ...retries } = {}) => {
+      warnOfUnknown(retries, "A streamed step", `keep, reset, ${RETRY_OPTIONS}`);
       // The SDK would fail the attempt with an error that does not say why.
       const other = running.get(context);
       if (other !== undefined) {

@@ -12,6 +12,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { loadProtobufCodecs, protoCodecOf } from "#core/messages/message";
+import { warnOfUnknown } from "#libraries/client/options";
 
 /** The handler that `createEndpointHandler` of `@restatedev/restate-sdk/fetch` returns. */
 export type FetchHandler = (request: Request) => Promise<Response>;
@@ -54,8 +55,10 @@ const BASE = "http://deployment";
  */
 export async function serveGrpc(
   handler: FetchHandler,
-  { port, host = "0.0.0.0", tls }: ServeOptions,
+  options: ServeOptions,
 ): Promise<ServedEndpoint> {
+  warnOfUnknown(options, "serveGrpc", "port, host, tls");
+  const { port, host = "0.0.0.0", tls } = options;
   const server = new Server({
     "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
     "grpc.max_send_message_length": MESSAGE_BYTES_MAX,

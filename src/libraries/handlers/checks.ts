@@ -3,13 +3,8 @@ import type { Duration } from "@restatedev/restate-sdk/fetch";
 import { printCompactDuration } from "#core/model/flow/rate-text";
 import { durationMs, UNIT_MS } from "#libraries/client/duration";
 
+export { refuseUnknown } from "#libraries/client/options";
 export { durationMs };
-
-/** @param others the options that remain after the known ones are taken out */
-export function refuseUnknown(others: object, owner: string): void {
-  const [name] = Object.keys(others);
-  if (name !== undefined) throw new TypeError(`${owner} has no option "${name}"`);
-}
 
 /** A value from a missing setting or variable must not leave a limit without effect. */
 export function refuseUndefinedLimits(options: object, owner: string): void {

@@ -3,6 +3,7 @@ import type * as restate from "@restatedev/restate-sdk/fetch";
 import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
+import { RETRY_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
 import { type FanOutOptions, fanOut, type ItemResult, type Task } from "./fan-out.ts";
 import { Job, type JobSettings } from "./job.ts";
@@ -105,6 +106,7 @@ export interface WorkflowSharedContext<TState extends State = Untyped, Tenant = 
 const EXTENSION = Symbol.for("stet-library.extension");
 /** These methods return clients, which make their calls through the context. */
 const CLIENT_FACTORY = /^scope$|[cC]lient$/;
+const RUN_OPTIONS = `serde, ${RETRY_OPTIONS}`;
 
 type Extended = { [EXTENSION]?: object };
 
@@ -158,6 +160,7 @@ function createOverrides(context: restate.Context, job: Job) {
   return {
     sleep: (end: Date | number, name?: string) => context.sleep(sleepDuration(end), name),
     run(first: string | Action, action?: Action, options?: object) {
+      warnOfUnknown(options, "context.run", RUN_OPTIONS);
       if (typeof first === "string") return job.run(first, action as Action, options);
       if (action) throw new TypeError("context.run needs a name before an action with options");
       return job.run("", first);
@@ -181,7 +184,10 @@ function createFeatures(
         serde,
       };
       const create = (run: RunStep) => plainStep(context, step, watch?.(run) ?? run);
-      return scheduler.step<never>(limitedStep(context, scheduler, options, create), options);
+      return scheduler.step<never>(
+        limitedStep(context, scheduler, options, create, "serde"),
+        options,
+      );
     },
     async stoppable(body) {
       const { job, rounds } = scheduler;

@@ -40,8 +40,8 @@ export async function fanOut<Value>(
   given: readonly unknown[],
   options: FanOutOptions = {},
 ): Promise<ItemResult<Value>[]> {
-  const { concurrency, progress = null, ...others } = { concurrency: CONCURRENCY, ...options };
-  refuseUnknown(others, "fanOut");
+  const { concurrency, progress = null } = { concurrency: CONCURRENCY, ...options };
+  refuseUnknown(options, "fanOut", "concurrency, progress");
   if (task?.["~task"] === undefined) throw new TypeError("fanOut needs the result of stet.task");
   const list = Array.isArray(given) ? [...given] : given;
   // The stream opens first, so that its readers also learn of a refusal.

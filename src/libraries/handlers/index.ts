@@ -2,7 +2,17 @@
 
 export {
   CancelledError,
+  type Duration,
+  type InvocationHandle,
+  type InvocationId,
+  InvocationIdParser,
+  PauseError,
+  RestatePromise,
   RetryableError,
+  type RetryPolicy,
+  rpc,
+  type Serde,
+  serde,
   TerminalError,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";

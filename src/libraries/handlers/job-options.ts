@@ -43,6 +43,8 @@ export interface JobOptions {
   readonly aroundStep?: ((next: () => Promise<unknown>, info: StepInfo) => unknown) | undefined;
 }
 
+export const JOB_OPTIONS = "retry, onError, aroundStep";
+
 /**
  * Returns the options of a job, and the others.
  *
@@ -74,7 +76,7 @@ function checkRetry({ maxAttempts, initialInterval, maxInterval, ...others }: Re
   if (!Number.isInteger(maxAttempts) || maxAttempts < 1) {
     throw new TypeError("retry needs a whole number from 1, as in { maxAttempts: 3 }");
   }
-  refuseUnknown(others, "retry");
+  refuseUnknown(others, "retry", "maxAttempts, initialInterval, maxInterval");
   printDuration(initialInterval, "initialInterval");
   printDuration(maxInterval, "maxInterval");
 }

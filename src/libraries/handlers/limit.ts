@@ -124,6 +124,9 @@ interface Declaration {
 /** The limits of this process, by name. */
 const declared = new Map<string, Declaration>();
 
+const RULE_OPTIONS =
+  "concurrency, hold, rate, burst, budget, timeZone, whenSpent, maxWaiting, drop, maxWait";
+
 /**
  * Declares a limit for the whole cluster. Services that are defined afterwards carry its rules to
  * Stet. A limit without settings follows the rules that operators set.
@@ -137,6 +140,8 @@ export function limit(name: string, given: object = {}): Limit {
   if (problem !== undefined) throw new TypeError(`"${name}" cannot name a limit: ${problem}`);
   const { each, eachKey, units: named = [], ...whole }: LimitOptions = given;
   const parts = [each, eachKey].filter((rule) => rule !== undefined);
+  refuseUnknown(given, `The limit ${name}`, `${RULE_OPTIONS}, each, eachKey, units`);
+  for (const part of parts) refuseUnknown(part, `The limit ${name}`, `${RULE_OPTIONS}, ownApiKey`);
   const levels: Rule[] = [whole, ...parts.map(({ ownApiKey: _, ...rule }) => rule)];
   const settings = levels.map((rule) => fieldsOf(rule, `The limit ${name}`));
   const keyDepth = parts.findLastIndex(({ ownApiKey }) => ownApiKey) + 1;
@@ -219,9 +224,8 @@ export function requireUnits({ name, units }: SelectedLimit, amounts: object, op
 
 /** Converts a rule to the fields of a rules file, without those that are not set. */
 function fieldsOf(rule: Rule, owner: string): object {
-  const { concurrency, hold, rate, burst, budget, timeZone, ...rest } = rule;
-  const { whenSpent, maxWaiting, drop, maxWait, ...others } = rest;
-  refuseUnknown(others, owner);
+  const { concurrency, hold, rate, burst, budget, timeZone } = rule;
+  const { whenSpent, maxWaiting, drop, maxWait } = rule;
   refuseUndefinedLimits(rule, owner);
   const rates = listOf(rate).flatMap((each) =>
     typeof each === "string" ? each : printAmounts(each, `/${printDuration(each.per, "per")}`),

@@ -50,7 +50,7 @@ export function* approval<Choice extends string>(
   { title, choices, timeout, send, show, ...others }: ApprovalOptions<Choice>,
   job?: Job,
 ): Operation<Choice | undefined> {
-  refuseUnknown(others, "An approval");
+  refuseUnknown(others, "An approval", "title, choices, timeout, send, show");
   if ((send ?? show) === undefined || choices.length === 0) {
     throw new TypeError("An approval needs choices, and send or show");
   }
@@ -74,7 +74,7 @@ export function* callback<T>(
   { timeout, send, parse = (body) => body as T, maxBytes, ...others }: CallbackOptions<T>,
   job?: Job,
 ): Operation<T | undefined> {
-  refuseUnknown(others, "A callback");
+  refuseUnknown(others, "A callback", "timeout, send, parse, maxBytes");
   const link = { from_body: true, max_bytes: maxBytes };
   const { urls, answered } = yield* createLinks(context, timeout, [link]);
   yield* deliver(job ?? context, "send the callback's URL", () => send(urls[0] as string));

@@ -88,6 +88,11 @@ export interface ServiceSettings {
 type Metadata = Record<string, string>;
 type AnyCallOptions = FlowOptions<unknown, unknown, string>;
 
+const CALL_OPTIONS =
+  "limit, cost, used, concurrency, rate, priority, debounce, batch, singleton, group, about";
+export const SERVICE_OPTIONS = `scope, expiresAfter, onExpiry, index, ${CALL_OPTIONS}`;
+export const HANDLER_OPTIONS = `tool, schedule, ${CALL_OPTIONS}`;
+
 /**
  * Returns the metadata for a plain service of the SDK, with the rules of all limits that are
  * declared so far. Unlike `stet.service`, it confines the service only if `scope` says so.
@@ -96,6 +101,7 @@ export function metadata<Unit extends string = never>(
   options?: CallOptions<never, never, Unit> & ServiceSettings,
 ): Metadata;
 export function metadata(options: object = {}): Metadata {
+  refuseUnknown(options, "A service", SERVICE_OPTIONS);
   return serviceMetadata(options, "A service");
 }
 
@@ -106,7 +112,10 @@ export function metadata(options: object = {}): Metadata {
 export function handlerMetadata<Input, Output = never>() {
   return <Unit extends string = never>(
     options: CallOptions<Input, Output, Unit> & ToolOption & ScheduleOption<Input>,
-  ): Metadata => metadataOfHandler(options as AnyCallOptions, "A handler");
+  ): Metadata => {
+    refuseUnknown(options, "A handler", HANDLER_OPTIONS);
+    return metadataOfHandler(options as AnyCallOptions, "A handler");
+  };
 }
 
 export function metadataOfHandler(
@@ -123,7 +132,7 @@ export function metadataOfHandler(
 
 function toolMetadata(tool: NonNullable<ToolOption["tool"]>, owner: string): Metadata {
   const { name, once, ...others } = typeof tool === "object" ? tool : { name: tool, once: false };
-  refuseUnknown(others, "tool");
+  refuseUnknown(others, "tool", "name, once");
   if (typeof name !== "string") throw new TypeError(`${owner} needs a name for its tool`);
   const problem = findToolNameProblem(name);
   if (problem !== undefined) throw new TypeError(`${owner} has the tool "${name}", but ${problem}`);
@@ -144,9 +153,8 @@ export function serviceMetadata(options: AnyCallOptions & ServiceSettings, owner
 }
 
 function callMetadata(options: AnyCallOptions, owner: string): Metadata {
-  const { limit, cost, used, concurrency, rate, priority, ...rest } = options;
-  const { debounce, batch, singleton, group, about, ...others } = rest;
-  refuseUnknown(others, owner);
+  const { limit, cost, used, concurrency, rate, priority } = options;
+  const { debounce, batch, singleton, group, about } = options;
   refuseUndefinedLimits(options, owner);
   if (limit !== undefined) requireUnits(limit, cost ?? {}, "cost");
   if (limit !== undefined && used !== undefined) requireUnits(limit, used, "used");
@@ -166,8 +174,8 @@ function callMetadata(options: AnyCallOptions, owner: string): Metadata {
 }
 
 function printWaits(waits: NonNullable<AnyCallOptions["batch"]>, owner: string): string {
-  const { max, maxWait, quiet, ...others } = waits;
-  refuseUnknown(others, owner);
+  const { max, maxWait, quiet } = waits;
+  refuseUnknown(waits, owner, "max, quiet, maxWait");
   return printPairs({
     max,
     quiet: printDuration(quiet, "quiet"),

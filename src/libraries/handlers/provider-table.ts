@@ -1,7 +1,9 @@
 /**
- * Sorts the errors of the clients of OpenAI, Azure, Anthropic and Google, and of the AI SDK. Python
- * has the same table, and both are tested against `test/integration/providers/errors.json`.
+ * Sorts the errors of the clients of OpenAI, Azure, Anthropic and Google, and of the AI SDK. This
+ * file knows the shapes of their errors, and the table what the providers' answers mean. The table
+ * lies in Python's package, since pip installs nothing from outside it. Our build inlines it.
  */
+import table from "../python/stet/providers.json" with { type: "json" };
 
 export const KINDS = ["busy", "hopeless", "operator", "unknown"] as const;
 
@@ -9,7 +11,7 @@ export const KINDS = ["busy", "hopeless", "operator", "unknown"] as const;
  * - `busy`: the step waits as the provider asks.
  * - `hopeless`: this request can never succeed, so the step ends.
  * - `operator`: a key, a model's name or the credit is wrong.
- * - `unknown`: the provider may have billed the request, so the step keeps its cost.
+ * - `unknown`: the error may pass. The step keeps its cost if the provider may have billed it.
  */
 export type ProviderErrorKind = (typeof KINDS)[number];
 
@@ -27,46 +29,27 @@ export interface Sorted {
 }
 
 const CAUSES_MAX = 8;
-/** Only model providers use these codes, so they count in any error. */
-const MODEL_CODES = new Map<string, ProviderErrorKind>([
-  ["context_length_exceeded", "hopeless"],
-  ["content_filter", "hopeless"],
-  ["content_policy_violation", "hopeless"],
-  ["insufficient_quota", "operator"],
-  ["credit_balance_exhausted", "operator"],
-  ["billing_hard_limit_reached", "operator"],
-  ["enforced_spend_limit_reached", "operator"],
-  ["model_not_found", "operator"],
-]);
-/** Other APIs have such codes too, so they count only in a model client's error. */
-const OPERATOR_CODES = new Set([
-  "API_KEY_INVALID",
-  "FAILED_PRECONDITION",
-  "OperationNotSupported",
-  "billing_not_active",
-  "invalid_api_key",
-  "unknown_model",
-]);
-const OPERATOR_TEXTS = [
-  /^(Your credit balance|You have reached your specified|This organization has been disabled)/,
-  /^You exceeded your current quota.*\blimit: 0\b/s,
-];
-const STATUSES: Readonly<Record<string, readonly number[]>> = {
-  busy: [429, 503, 529],
-  hopeless: [400, 413, 415, 422],
-  operator: [401, 402, 403, 404],
-};
+/** A provider may quote a whole request, and the patterns would then take long. */
+const TEXT_CHARACTERS_MAX = 4_000;
+const MODEL_CODES = new Map(
+  (["hopeless", "operator"] as const).flatMap((kind) =>
+    table.modelCodes[kind].map((code) => [code, kind] as const),
+  ),
+);
+const STATUSES: Readonly<Record<string, readonly number[]>> = table.statuses;
 /** The clients throw these errors by themselves. Each pattern reads `name: message`. */
 const OWN_ERRORS: readonly (readonly [RegExp, Sorted])[] = [
-  [
-    /^AI_LoadAPIKeyError|^\w+: (Missing credentials\. Please|Could not resolve authentication me)/,
-    { kind: "operator" },
-  ],
+  [/^AI_LoadAPIKeyError/, { kind: "operator" }],
   [/^AI_InvalidPromptError/, { kind: "hopeless" }],
   [
     /^\w+: Could not parse response content as the request was rejected by the content filter/,
     { kind: "hopeless", code: "content_filter", isBilled: true },
   ],
+];
+/** OpenAI's and Anthropic's errors have the first members, and Google's Interactions the second. */
+const API_MEMBERS = [
+  ["error", "headers", "requestID"],
+  ["error", "headers", "status", "statusCode", "body", "contentType", "rawResponse"],
 ];
 /** With these codes of a cause, no request has left the process. */
 const UNSENT = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
@@ -93,8 +76,11 @@ export function sortError(thrown: unknown, hasCost: boolean): Sorted | undefined
     chain.find(isOfClient) ??
     chain.find((error) => codesOf(error).some((code) => MODEL_CODES.has(code)));
   if (found !== undefined) {
-    const isUnsent = chain.some(({ code }) => UNSENT.test(String(code)));
-    return { kind: kindOf(found), ...factsOf(found), ...(isUnsent && { isBilled: false }) };
+    const isBilled = billingOf(found, chain);
+    return { kind: kindOf(found), ...factsOf(found), ...(isBilled !== undefined && { isBilled }) };
+  }
+  if (chain.some(({ message }) => matches(table.ownErrors.noKeyTexts, message))) {
+    return { kind: "operator" };
   }
   for (const [pattern, sorted] of OWN_ERRORS) {
     if (chain.some(({ name, message }) => pattern.test(`${name}: ${message}`))) return sorted;
@@ -107,18 +93,40 @@ export function sortError(thrown: unknown, hasCost: boolean): Sorted | undefined
 
 function kindOf(error: Members): ProviderErrorKind {
   const [codes, status] = [codesOf(error), statusOf(error) ?? 0];
-  const text = String(bodyOf(error)["message"]);
   const byCode = codes.map((code) => MODEL_CODES.get(code)).find(Boolean);
   if (byCode !== undefined) return byCode;
-  if (codes.some((code) => OPERATOR_CODES.has(code))) return "operator";
-  if (OPERATOR_TEXTS.some((pattern) => pattern.test(text))) return "operator";
-  // OpenAI answers 429 to a request that is above a whole minute's quota.
-  if (text.startsWith("Request too large")) return "hopeless";
-  const kind = KINDS.find((each) => STATUSES[each]?.includes(status)) ?? "unknown";
-  const advice = headersOf(error).get("x-should-retry");
-  if (advice === "true" && kind !== "unknown") return "busy";
+  const fits = (rule: { readonly codes: string[]; readonly texts: string[] }) =>
+    codes.some((code) => rule.codes.includes(code)) ||
+    matches(rule.texts, bodyOf(error)["message"]);
+  const rule = table.rules.find(fits);
+  if (rule !== undefined) return rule.kind as ProviderErrorKind;
+  const kind = kindOfStatus(status, headersOf(error).get("x-should-retry"));
+  const mayPass = table.passing.statuses.includes(status) || fits(table.passing);
+  return kind === "hopeless" && mayPass ? "unknown" : kind;
+}
+
+function kindOfStatus(status: number, advice: string | undefined): ProviderErrorKind {
+  const kind = KINDS.find((each) => STATUSES[each]?.includes(status));
+  if (kind === undefined) return advice === "false" && isRefusal(status) ? "hopeless" : "unknown";
   if (advice === "false" && kind === "busy") return "operator";
-  return advice === "false" && kind === "unknown" && status >= 400 ? "hopeless" : kind;
+  return advice === "true" ? "busy" : kind;
+}
+
+/** Returns undefined if the kind decides. */
+function billingOf(found: Members, chain: readonly Members[]): boolean | undefined {
+  if (chain.some(({ name }) => table.ownErrors.billedNames.includes(String(name)))) return true;
+  const status = statusOf(found) ?? 0;
+  if (isRefusal(status) && !table.timeouts.statuses.includes(status)) return false;
+  return chain.some(({ code }) => UNSENT.test(String(code))) ? false : undefined;
+}
+
+function isRefusal(status: number): boolean {
+  return status >= 400 && status < 500;
+}
+
+function matches(patterns: readonly string[], text: unknown): boolean {
+  const start = String(text).slice(0, TEXT_CHARACTERS_MAX);
+  return patterns.some((pattern) => new RegExp(pattern, "s").test(start));
 }
 
 function factsOf(error: Members): Omit<Sorted, "kind"> {
@@ -147,8 +155,8 @@ function isOfClient(error: Members): boolean {
     const body = bodyOf(error);
     return body["code"] === status && typeof body["status"] === "string";
   }
-  const isOfApi = "requestID" in error && "error" in error && "headers" in error;
-  return isOfApi && message !== "Request was aborted.";
+  const has = (members: readonly string[]) => members.every((member) => member in error);
+  return API_MEMBERS.some(has) && message !== "Request was aborted.";
 }
 
 function isLostRequest({ name, message }: Members): boolean {
@@ -170,6 +178,8 @@ function statusOf({ name, message, status, statusCode }: Members): number | unde
 function bodyOf(error: Members): Members {
   const text = error["responseBody"] ?? (error["name"] === "ApiError" ? error["message"] : "");
   let body = parse(String(text)) ?? error["error"] ?? error["data"];
+  // Google's streaming routes put their error into a list.
+  if (Array.isArray(body)) [body] = body;
   if (isObject(body) && isObject(body["error"])) body = body["error"];
   return isObject(body) ? body : error;
 }

@@ -45,6 +45,10 @@ export interface ScheduleOption<Input = unknown> {
   readonly schedule?: NoInfer<Schedule<Input> | readonly Schedule<Input>[]>;
 }
 
+const OPTIONS =
+  "cron, zone, every, offset, input, name, key, tenant, jitter, overlap, catchUp, catchUpWindow, " +
+  "pauseAfterFailures";
+
 /** The server checks the values when the handler is registered. */
 export function scheduleMetadata(options: ScheduleOption, owner: string): Record<string, string> {
   if (!("schedule" in options)) return {};
@@ -58,9 +62,9 @@ export function scheduleMetadata(options: ScheduleOption, owner: string): Record
 function toJson(schedule: Schedule, owner: string): object {
   if (typeof schedule !== "object" || schedule === null)
     throw new TypeError(`${owner} must be an object such as { cron: "0 3 * * *" }`);
-  const { name, key, tenant, cron, zone, every, offset, jitter, ...rest } = schedule;
-  const { overlap, catchUp, catchUpWindow, pauseAfterFailures, input, ...others } = rest;
-  refuseUnknown(others, owner);
+  const { name, key, tenant, cron, zone, every, offset, jitter } = schedule;
+  const { overlap, catchUp, catchUpWindow, pauseAfterFailures, input } = schedule;
+  refuseUnknown(schedule, owner, OPTIONS);
   for (const [option, value] of Object.entries(schedule)) {
     if (value === undefined) throw new TypeError(`${owner} has no value for ${option}`);
   }

@@ -3,10 +3,17 @@ import * as restate from "@restatedev/restate-sdk/fetch";
 import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { ORDER_METADATA } from "#core/model/library-order";
 import { declaredToolOf } from "#core/model/tools";
+import { refuseUnknown, warnOfUnknown } from "#libraries/client/options";
 import { host } from "./context.ts";
 import { type InputSchema, inputSerdeOf } from "./input.ts";
-import { type JobOptions, requireFunctions, splitJobOptions } from "./job-options.ts";
-import { metadataOfHandler, type ScopeRule, serviceMetadata } from "./metadata.ts";
+import { JOB_OPTIONS, type JobOptions, requireFunctions, splitJobOptions } from "./job-options.ts";
+import {
+  HANDLER_OPTIONS,
+  metadataOfHandler,
+  SERVICE_OPTIONS,
+  type ScopeRule,
+  serviceMetadata,
+} from "./metadata.ts";
 import { reportingRefusals } from "./on-error.ts";
 import { FAILURE_SUFFIX, type FailedJob, type FailureOption, inputOf } from "./on-failure.ts";
 import { ORDER } from "./rounds.ts";
@@ -46,6 +53,15 @@ interface AnyDefinition extends SdkParts<restate.ServiceOptions>, JobOptions {
 /** Selects the SDK's function for the kind of a handler. */
 type WrapperOf = (name: string, isShared: boolean) => (options: object, action: never) => unknown;
 
+const COMMON_OPTIONS = `description, metadata, options, ${JOB_OPTIONS}`;
+const SDK_OPTIONS =
+  "retryPolicy, ingressPrivate, idempotencyRetention, journalRetention, workflowRetention, " +
+  "inactivityTimeout, abortTimeout, enableLazyState, asTerminalError, serde, hooks, " +
+  "explicitCancellation, onJournalMismatchErrors";
+const SDK_HANDLER_OPTIONS = `${SDK_OPTIONS}, accept, input, output, setOutputContentTypeIfEmpty`;
+const POLICY_OPTIONS =
+  "maxAttempts, onMaxAttempts, initialInterval, maxInterval, exponentiationFactor";
+
 const handlerParts = new WeakMap<object, HandlerParts>();
 
 /** Returns a placeholder that `toSdk` replaces. In a plain service, its options would be lost. */
@@ -60,6 +76,9 @@ export function withOptions(parts: HandlerParts) {
 export function toSdk(given: object, wrapperOf: WrapperOf) {
   requireKnownSdk();
   const service = given as AnyDefinition;
+  const owner = `The service ${service.name}`;
+  refuseUnknown(service, owner, `name, handlers, state, ${SERVICE_OPTIONS}, ${COMMON_OPTIONS}`);
+  checkSdkOptions(service.options, owner, SDK_OPTIONS);
   const [, { name, handlers, state: _, scope = "confined", ...rest }] = splitJobOptions(service);
   const { description, metadata, options, ...own } = rest;
   const wrapped = Object.keys(handlers).flatMap((each) => wrapHandler(service, each, wrapperOf));
@@ -67,7 +86,7 @@ export function toSdk(given: object, wrapperOf: WrapperOf) {
     name,
     handlers: Object.fromEntries(wrapped),
     description,
-    metadata: { ...metadata, ...serviceMetadata({ ...own, scope }, `The service ${name}`) },
+    metadata: { ...metadata, ...serviceMetadata({ ...own, scope }, owner) },
     options,
   } as never;
 }
@@ -83,6 +102,8 @@ function wrapHandler(service: AnyDefinition, name: string, wrapperOf: WrapperOf)
     isShared: false,
   };
   const owner = `The handler ${service.name}/${name}`;
+  refuseUnknown(parts.options, owner, `input, onFailure, ${HANDLER_OPTIONS}, ${COMMON_OPTIONS}`);
+  checkSdkOptions(parts.options.options, owner, SDK_HANDLER_OPTIONS);
   const [job, { onFailure, ...own }] = splitJobOptions(parts.options, service);
   const options = toSdkOptions({ ...parts, options: own }, owner);
   const action = job.retry ? checkingResult(parts.action, options.output) : parts.action;
@@ -107,6 +128,16 @@ function wrapHandler(service: AnyDefinition, name: string, wrapperOf: WrapperOf)
     main,
     [second, wrapperOf(second, parts.isShared)(optionsAfter(own, name), after as never)],
   ];
+}
+
+/** The SDK ignores what it does not know, and a later one may know more. So this only warns. */
+function checkSdkOptions(
+  options: { retryPolicy?: object } | undefined,
+  owner: string,
+  known: string,
+) {
+  warnOfUnknown(options, `${owner}, in options,`, known);
+  warnOfUnknown(options?.retryPolicy, `${owner}, in retryPolicy,`, POLICY_OPTIONS);
 }
 
 function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {

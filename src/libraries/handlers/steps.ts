@@ -9,6 +9,7 @@ import {
 } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
 import type { Operation } from "#libraries/client/operation";
+import { RETRY_OPTIONS } from "#libraries/client/options";
 import { StepCancelled, StepControl } from "#libraries/client/running-steps";
 import type { RunStep, StepRetries, StepRun } from "#libraries/client/stream-types";
 import { refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
@@ -22,6 +23,7 @@ import type { Scheduler } from "./scheduler.ts";
 
 /** A step with a timeout makes as many attempts as Stet's default policy. */
 const TIMED_ATTEMPTS_MAX = 70;
+const STEP_OPTIONS = `limit, cost, used, priority, maxWait, timeout, classifyError, ${RETRY_OPTIONS}`;
 
 export interface Timed {
   /**
@@ -37,17 +39,20 @@ export type StepOptions<T, Unit extends string> = PermitOptions<T, Unit> &
   StepRetries &
   NoInfer<CostIsFor<Unit>>;
 
-/** Runs the operation that `create` makes, with the limit and the retries of the options. */
+/**
+ * Runs the operation that `create` makes, with the limit and the retries of the options.
+ *
+ * @param ownOptions the names of the options that the caller has taken out
+ */
 export function* limitedStep<T>(
   context: Context,
   { job }: Scheduler,
   options: PermitOptions<T, string> & StepRetries & Timed & Classifying,
   create: (run: RunStep) => Operation<T>,
+  ownOptions: string,
 ): Operation<T> {
+  refuseUnknown(options, "A step", `${STEP_OPTIONS}, ${ownOptions}`);
   const { limit, cost, used, priority, maxWait, timeout, classifyError, ...retries } = options;
-  const { maxRetryAttempts, maxRetryDuration, initialRetryInterval, ...rest } = retries;
-  const { maxRetryInterval, retryIntervalFactor, ...others } = rest;
-  refuseUnknown(others, "A step");
   refuseUndefinedLimits(options, "A step");
   if (classifyError !== undefined && typeof classifyError !== "function") {
     throw new TypeError("The option classifyError of a step must be a function");
@@ -100,7 +105,7 @@ export function* plainStep<T>(
   const perform = (failures: number) =>
     control
       .run(failures, async (step) => action(step))
-      .then((result) => encodeResult(`the step "${name}"`, () => encode(result)), fail);
+      .then((result) => encodeStepResult(name, () => encode(result)), fail);
   try {
     const bytes = yield* run<Uint8Array>(name, perform, serdes.binary);
     return decoded === undefined ? serde.deserialize(bytes) : decoded.value;
@@ -115,11 +120,17 @@ export function* plainStep<T>(
  *
  * @throws TerminalError if `encode` throws
  */
-export function encodeResult(owner: string, encode: () => Uint8Array): Uint8Array {
+export function encodeResult(owner: string, encode: () => Uint8Array, remedy = ""): Uint8Array {
   try {
     return encode();
   } catch (error) {
     const problem = `The result of ${owner} cannot be recorded: ${errorMessage(error)}`;
-    throw new TerminalError(problem);
+    throw new TerminalError(problem + remedy);
   }
+}
+
+export function encodeStepResult(name: string, encode: () => Uint8Array): Uint8Array {
+  const remedy =
+    ". The step has run, and is not retried. Return plain data, such as an id or nothing";
+  return encodeResult(`the step "${name}"`, encode, remedy);
 }

@@ -19,7 +19,7 @@ import { printDuration, refuseUnknown } from "./checks.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
 import type { Scheduler } from "./scheduler.ts";
-import { encodeResult, limitedStep, type StepOptions } from "./steps.ts";
+import { encodeStepResult, limitedStep, type StepOptions } from "./steps.ts";
 
 type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
 
@@ -106,17 +106,20 @@ export function openStream<Message>(
       const write = async (draft: Required<Draft<Message>>) => {
         const wrapped = { name, action: scheduler.around(name, action) };
         const result = await sorting(context, wrapped, options)(draft);
-        encodeResult(`the step "${name}"`, () => JSON_SERDE.serialize([result]));
+        encodeStepResult(name, () => JSON_SERDE.serialize([result]));
         return result;
       };
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
       const create = (run: RunStep) => streamedStep({ ...step, run }, draft);
-      return scheduler.step<never>(limitedStep(context, scheduler, options, create), options);
+      return scheduler.step<never>(
+        limitedStep(context, scheduler, options, create, "keep, reset"),
+        options,
+      );
     },
     append: (...messages) => tracked("append", messages),
     create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {
-      refuseUnknown(others, "stream.create");
+      refuseUnknown(others, "stream.create", "closeWithHandler, ttl, expiresAt, maxBytes");
       return tracked("create", {
         close_with_caller: closeWithHandler,
         ttl: printDuration(ttl, "ttl"),
@@ -125,7 +128,7 @@ export function openStream<Message>(
       });
     },
     share({ access, expiresIn, ...others } = {}) {
-      refuseUnknown(others, "stream.share");
+      refuseUnknown(others, "stream.share", "access, expiresIn");
       const parameter = { access, expires_in: printDuration(expiresIn, "expiresIn") };
       type Answer = Omit<SharedStream, "expiresAt"> & { readonly expires_at: string };
       const shared = call<Answer>("share", parameter).map((answer, failure) => {
@@ -135,7 +138,7 @@ export function openStream<Message>(
       return scheduler.track(shared);
     },
     messages(offset, { orNone, ...others } = {}) {
-      refuseUnknown(others, "stream.messages");
+      refuseUnknown(others, "stream.messages", "orNone");
       const all = readAll<Message>(context, stream, offset);
       return scheduler.schedule(orNone === true ? noneIfGone(all) : all);
     },

@@ -1,6 +1,7 @@
 /** Sleeps and sends with a time. A replay compares no times, so they may read the clock. */
 import { type ClientSendOptions, type Duration, rpc } from "@restatedev/restate-sdk/fetch";
 import { delayOf, durationMs, isTime, msUntil } from "#libraries/client/duration";
+import { refuseUnknown } from "./checks.ts";
 
 /** The SDK refuses a negative duration, as the difference to a time that has passed is. */
 export function sleepDuration(end: Date | Duration | number): Duration | number {
@@ -13,5 +14,6 @@ export function sleepDuration(end: Date | Duration | number): Duration | number 
  * time `at` in place of a `delay`. A time that has passed starts the call immediately.
  */
 export function sendOptions<Input>(options: ClientSendOptions<Input> & { readonly at?: Date }) {
+  refuseUnknown(options, "A send", "delay, at, idempotencyKey, limitKey, headers, input, name");
   return rpc.sendOpts<Input>({ ...options, delay: delayOf(options) ?? 0 });
 }

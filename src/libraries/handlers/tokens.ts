@@ -46,8 +46,12 @@ const TIMEOUT_MS = 10_000;
  * @throws TokenError, or a TypeError for a wrong option
  */
 export async function createToken(options: TokenOptions): Promise<EndUserToken> {
-  const { url, token, tenant, user, services, keys, rate, expiresIn, ...others } = options;
-  refuseUnknown(others, "createToken");
+  const { url, token, tenant, user, services, keys, rate, expiresIn } = options;
+  refuseUnknown(
+    options,
+    "createToken",
+    "url, token, tenant, user, services, keys, rate, expiresIn",
+  );
   // JSON would drop such a limit, so a failed lookup of the user would give a token for all users.
   for (const [name, value] of Object.entries({ ...options, url, token })) {
     if ((value ?? "") === "") throw new TypeError(`createToken has no value for ${name}`);

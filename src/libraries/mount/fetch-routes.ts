@@ -5,6 +5,7 @@ import {
   type FetchEndpointOptions,
   type LoggerTransport,
 } from "@restatedev/restate-sdk/fetch";
+import { ENDPOINT_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import { readIdentityKeys } from "#libraries/serve/identity-keys";
 import { withoutReplayStops } from "#libraries/serve/replay-log";
 import { readBound, withBound } from "./app-bound.ts";
@@ -46,6 +47,7 @@ export function createRoute(options: MountOptions): Route {
   if (!Array.isArray(options?.services)) {
     throw new TypeError("A mount needs a list of services: { services: [greeter] }");
   }
+  warnOfUnknown(options, "A mount", `${ENDPOINT_OPTIONS}, concurrency`);
   const bound = readBound(options.concurrency);
   let endpoint: Route | undefined;
   return async (request) => {

@@ -1,4 +1,5 @@
 /** A transport for `useChat` of the AI SDK. Its types are structural, so it imports no AI SDK. */
+import { warnOfUnknown } from "#libraries/client/options";
 import { StetError } from "./errors.ts";
 import { type FollowOptions, follow, type StreamAddress, type StreamSource } from "./follow.ts";
 import { isReset } from "./resets.ts";
@@ -38,6 +39,7 @@ export interface ChatTransport<Message, Chunk> {
 export function chatTransport<Message, Chunk = never>(
   options: ChatTransportOptions<Message>,
 ): ChatTransport<Message, Chunk> {
+  warnOfUnknown(options, "chatTransport", "send, resume, token, onReconnecting");
   const read = (first: StreamAddress, chatId: string, signal: AbortSignal | undefined) => {
     let uses = 0;
     // If the answer has ended meanwhile, only the first address can still give its last chunks.

@@ -10,11 +10,11 @@ import { joinPathSegments, urlPath } from "#base/url-path";
 import { type Budget, type BudgetJson, lowestBudget } from "#libraries/client/budget";
 import { delayOf, durationMs } from "#libraries/client/duration";
 import type { ListPage } from "#libraries/client/object-lists";
+import { warn, warnOfUnknown } from "#libraries/client/options";
 import type { ListOptions, ValuesOf } from "#libraries/handlers/lists";
 import type { StetError } from "./errors.ts";
 import { type IngressOptions, type IngressRequester, requesterOf } from "./ingress.ts";
 import { type Invocation, invocationOf, isError, type WaitOptions } from "./invocation.ts";
-import { warn } from "./requests.ts";
 import { RetryAge } from "./retry-age.ts";
 
 export interface ConnectOptions extends IngressOptions {
@@ -112,6 +112,7 @@ export interface Client {
 
 /** It checks nothing until the first request, so a module can call it at import. */
 export function connect(options: ConnectOptions = {}): Client {
+  warnOfUnknown(options, "connect", "url, token, tenant");
   return clientOf(requesterOf(options), options.tenant);
 }
 
@@ -184,13 +185,11 @@ function handlersOf(target: Target): object {
 type Invoke = (handler: string, input: unknown, options: SendOptions) => unknown;
 
 function invokerOf(target: Target, verb: "call" | "send"): Invoke {
-  return async (handler, json, { signal, idempotencyKey, delay, at, ...others }) => {
-    const [unknown] = Object.keys(others);
+  const known = verb === "send" ? "idempotencyKey, delay, at, signal" : "idempotencyKey, signal";
+  return async (handler, json, options) => {
+    const { signal, idempotencyKey, delay, at } = options;
     // Another queue's option for a time or a key starts the job early, or twice.
-    if (verb === "send" && unknown !== undefined) {
-      const known = "idempotencyKey, delay, at and signal";
-      warn(`A send ignores the option "${unknown}". It takes ${known}`);
-    }
+    warnOfUnknown(options, `A ${verb}`, known);
     const query = delayQuery(delayOf({ at, delay }));
     const path = pathOf(target.tenant, verb, ...target.names, handler) + query;
     const mayTakeLong = verb === "call";

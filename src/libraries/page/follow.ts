@@ -1,4 +1,5 @@
 /** Follows a stream through lost connections, dead nodes and expired tokens. */
+import { warnOfUnknown } from "#libraries/client/options";
 import { StetError } from "./errors.ts";
 import { applyResets, type Reset } from "./resets.ts";
 import { readBatches } from "./stream-events.ts";
@@ -49,8 +50,11 @@ const FAILURES_PER_ADDRESS = 3;
  */
 export async function* follow<Message = unknown>(
   source: StreamSource<Message>,
-  { signal, offset = START, token: tokenSource }: FollowOptions = {},
+  options: FollowOptions = {},
 ): AsyncGenerator<StreamUpdate<Message>, void> {
+  warnOfUnknown(options, "follow", "signal, offset, token");
+  const { signal, offset: first = START, token: tokenSource } = options;
+  let offset = first;
   const tokens = new TokenCache(tokenSource);
   const canRenew = typeof source === "function" || tokens.canRenew;
   let messages: readonly Message[] = [];

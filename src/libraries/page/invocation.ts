@@ -1,4 +1,5 @@
 /** The result, status and cancellation of a call that was started earlier. */
+import { warnOfUnknown } from "#libraries/client/options";
 import { StetError } from "./errors.ts";
 import type { JsonRequest } from "./requests.ts";
 
@@ -37,7 +38,8 @@ type Query = <T>(
 const STATES = { created: "pending", started: "running", completed: "succeeded" } as const;
 
 export function invocationOf<Output>(query: Query): Invocation<Output> {
-  async function status({ signal }: WaitOptions = {}): Promise<InvocationStatus> {
+  async function status(options: WaitOptions = {}): Promise<InvocationStatus> {
+    const signal = signalOf(options, "status");
     type Answer = { stage: keyof typeof STATES; error?: InvocationStatus["error"]; paused?: true };
     const { stage, error, paused } = await query<Answer>("status", { signal });
     if (error === undefined) return { state: STATES[stage], ...(paused && { paused }) };
@@ -45,13 +47,18 @@ export function invocationOf<Output>(query: Query): Invocation<Output> {
   }
   return {
     status,
-    attach: ({ signal } = {}) =>
-      query<Output>("attach", { signal, mayTakeLong: true }).catch(async (error: unknown) => {
-        // Stet reports an unknown call as a handler's failure. The status tells the two apart.
-        if (isError(error, 404, "not found")) await status({ signal });
-        throw error;
-      }),
-    async cancel({ signal } = {}) {
+    attach(options = {}) {
+      const signal = signalOf(options, "attach");
+      return query<Output>("attach", { signal, mayTakeLong: true }).catch(
+        async (error: unknown) => {
+          // Stet reports an unknown call as a handler's failure. The status tells the two apart.
+          if (isError(error, 404, "not found")) await status({ signal });
+          throw error;
+        },
+      );
+    },
+    async cancel(options = {}) {
+      const signal = signalOf(options, "cancel");
       // A cancellation removes a pending call, so a retry does not find it. This check comes first
       // to tell that from a call that never existed.
       await status({ signal });
@@ -60,6 +67,11 @@ export function invocationOf<Output>(query: Query): Invocation<Output> {
       });
     },
   };
+}
+
+function signalOf(options: WaitOptions, owner: string): AbortSignal | undefined {
+  warnOfUnknown(options, owner, "signal");
+  return options.signal;
 }
 
 /** The messages of the ingress are part of its protocol, so a client may compare their start. */

@@ -1,4 +1,5 @@
 /** Sends a request that is safe to repeat, until a node answers it. */
+import { warn } from "#libraries/client/options";
 import { asStetError, errorOf, SIZE_ADVICE, StetError } from "./errors.ts";
 import type { RetryAge } from "./retry-age.ts";
 import { RENEWALS_MAX, TokenCache } from "./tokens.ts";
@@ -82,11 +83,6 @@ function bodyOf(json: unknown): string {
 function warnOfOutage(failures: number, { message }: StetError, { ingress }: JsonRequest): void {
   if (failures !== FAILURES_TO_WARN || ingress === undefined) return;
   warn(`${message}. The client retries for up to two minutes. Check that Stet runs at ${ingress}`);
-}
-
-export function warn(text: string): void {
-  // biome-ignore lint/suspicious/noConsole: a web app collects its logs from the console
-  console.warn(`[stet] ${text}`);
 }
 
 export function setToken(headers: Headers, token: string): void {

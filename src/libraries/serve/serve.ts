@@ -1,4 +1,5 @@
 import { createEndpointHandler, type NodeEndpointOptions } from "@restatedev/restate-sdk";
+import { ENDPOINT_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import { DrainingServer } from "./draining-server.ts";
 import { findFallbackReason } from "./fallback.ts";
 import { withoutReplayStops } from "./replay-log.ts";
@@ -32,6 +33,8 @@ export async function serve(options: ServeOptions): Promise<Worker> {
   if (!Array.isArray(options?.services)) {
     throw new TypeError("serve needs a list of services: serve({ services: [greeter] })");
   }
+  const own = "port, host, workerName, shutdownTimeout, transport, handleSignals";
+  warnOfUnknown(options, "serve", `${ENDPOINT_OPTIONS}, ${own}`);
   const settings = readSettings(options, process.env);
   const { identityKeys, name, shutdownTimeoutMs } = settings;
   const logger = withoutReplayStops(options.logger);

@@ -47,7 +47,8 @@ const HOST = "127.0.0.1";
 export async function startTestServer(options: TestServerOptions): Promise<TestServer> {
   const { services, endpoint, settings = {}, rulesFile, ...switches } = options;
   const { alwaysReplay, disableRetries, ...others } = switches;
-  refuseUnknown(others, "startTestServer");
+  const known = "services, endpoint, settings, rulesFile, alwaysReplay, disableRetries";
+  refuseUnknown(others, "startTestServer", known);
   const logger = withoutReplayStops(endpoint?.logger);
   const deployment = await serve({ ...endpoint, services, logger } as EndpointOptions);
   const server = await startServerProcess([

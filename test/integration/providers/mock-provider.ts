@@ -14,6 +14,7 @@ export interface Case {
   readonly kind: string;
   readonly code?: string;
   readonly delayMs?: number;
+  readonly isBilled?: boolean;
 }
 
 export const CASES = table.cases as readonly Case[];

@@ -1,4 +1,5 @@
 // Real clients get their providers' errors in the library's steps. Python has the same tests.
+import { ContinuationInterruptedError, GoogleGenAI } from "@google/genai";
 import type { Context } from "@restatedev/restate-sdk";
 import { generateText } from "ai";
 import OpenAI from "openai";
@@ -9,6 +10,7 @@ import { type ProviderFailure, sorting } from "#libraries/handlers/provider-erro
 import { TestServer } from "#libraries/testing/index";
 import * as manual from "../testing/library-manual.ts";
 import { askAiSdk, CLIENTS, MODELS, WITHOUT_KEY } from "./clients.ts";
+import { METHODS } from "./methods.ts";
 import { apiOf, CASES, startProvider } from "./mock-provider.ts";
 
 /** This is the client's own timeout, which the case of a silent provider is about. */
@@ -34,7 +36,17 @@ async function failureOf(action: () => Promise<unknown>) {
 }
 
 describe.concurrent("the table", () => {
-  test.each(CASES)("sorts $name", async ({ name, status, body, breaks, kind, code, delayMs }) => {
+  test.each(CASES)("sorts $name", async (given) => {
+    const {
+      name,
+      status,
+      body,
+      breaks,
+      kind,
+      code,
+      delayMs,
+      isBilled = kind === "unknown",
+    } = given;
     const api = apiOf(name);
     const timeout = breaks === "silence" && { silenceMs: SILENCE_MS };
     const request = { baseURL: `${provider.url}/${name}`, isStream: status === 200, ...timeout };
@@ -53,10 +65,35 @@ describe.concurrent("the table", () => {
       const message = failure.messageFor({ id: "inv_1", permit: undefined }, false);
       expect(message).not.toContain("SECRET");
       expect(/PROVIDER_BUSY|\b429\b/.test(message)).toBe(kind === "busy");
-      expect(message.includes("stet.unbilled=inv_1.handler ")).toBe(kind !== "unknown");
+      expect(message.includes("stet.unbilled=inv_1.handler ")).toBe(!isBilled);
       const hasText = typeof body === "object" && JSON.stringify(body).includes("SECRET");
       if (hasText) expect(logged.join()).toContain("SECRET");
     }
+  });
+
+  test.each(METHODS)("sorts the errors of %s", async (_, api, ask) => {
+    const names = ["rate", "key", "context"].map((name) => `${api}-${name}`);
+    const cases = CASES.filter(({ name }) => names.includes(name));
+
+    expect(cases).toHaveLength(3);
+    for (const { name, kind, status, code, delayMs } of cases) {
+      const { failure } = await failureOf(() => ask(`${provider.url}/${name}`));
+      expect(failure.sorted, String(failure)).toMatchObject({ kind, status, code, delayMs });
+    }
+  });
+
+  test("keeps the cost of an interaction that is refused after its first request", async () => {
+    const httpOptions = { baseUrl: `${provider.url}/google-rate` };
+    const { interactions } = new GoogleGenAI({ apiKey: "mock", vertexai: false, httpOptions });
+    const interrupt = (cause: unknown) => {
+      throw new ContinuationInterruptedError({ message: "", continuationToken: "a", cause });
+    };
+
+    const { failure } = await failureOf(() =>
+      interactions.create({ model: "mock", input: "Hi" }, { maxRetries: 0 }).catch(interrupt),
+    );
+
+    expect(failure.sorted).toMatchObject({ kind: "busy", isBilled: true });
   });
 
   test.each(Object.entries(WITHOUT_KEY))("sorts the missing key of %s", async (_, action) => {

@@ -80,7 +80,10 @@ test.each([
 test.each([
   [{ user: undefined }, { name: "TypeError", message: "createToken has no value for user" }],
   [{ tenant: "" }, { name: "TypeError", message: "createToken has no value for tenant" }],
-  [{ scope: "acme" }, { name: "TypeError", message: 'createToken has no option "scope"' }],
+  [
+    { scope: "acme" },
+    { name: "TypeError", message: expect.stringContaining('has no option "scope"') },
+  ],
   [{ token: "a\nb" }, { name: "TypeError", message: "The token has a space or a line break" }],
   [{ token: "stet_wrong" }, { name: "TokenError", status: 401 }],
   [{ user: "a/b" }, { name: "TokenError", status: 400, message: expect.stringContaining("user") }],

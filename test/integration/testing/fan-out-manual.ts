@@ -1,5 +1,4 @@
 /** The code of `docs/fan-out.md`, with a stand-in for a database. */
-import * as restate from "@restatedev/restate-sdk";
 import * as stet from "#libraries/handlers/index";
 import { follow } from "#libraries/page/index";
 
@@ -11,7 +10,7 @@ interface Row {
 const saveProduct = async ({ name }: Row) => name;
 
 const importRow = stet.task({ name: "ImportRow", scope: "none" }, async (context, row: Row) => {
-  if (row.price < 0) throw new restate.TerminalError(`${row.name} has a negative price`);
+  if (row.price < 0) throw new stet.TerminalError(`${row.name} has a negative price`);
   return context.step("save", () => saveProduct(row));
 });
 

@@ -147,8 +147,19 @@ describe("a step with a limit", () => {
       await context.step("unread", () => "x" as never, { serde }).catch(String),
     ]);
 
-    const refused = expect.stringContaining("cannot be recorded");
+    const refused = expect.stringMatching(/cannot be recorded.*The step has run.*an id or nothing/);
     expect(results).toEqual([refused, refused, "4", refused]);
+  });
+
+  test("of the SDK warns of an unknown option, and runs", async () => {
+    using log = vi.spyOn(console, "warn").mockReturnValue();
+
+    const result = await play("unknown-option", (context) =>
+      context.run("a", () => 1, { retries: 3, maxRetryAttempts: 3 } as object),
+    );
+
+    expect(result).toBe(1);
+    expect(log.mock.calls).toEqual([[expect.stringMatching(/"retries".*maxRetryAttempts/)]]);
   });
 
   test("does not run without its limit if that is undefined", async () => {

@@ -1,6 +1,8 @@
 """Typed access to the features of Stet, for handlers of the official Restate SDK."""
 
+from restate import InvocationRetryPolicy, RunOptions, SendHandle, Servable
 from restate.exceptions import RetryableError, TerminalError
+from restate.serde import BytesSerde, JsonSerde, Serde
 
 from ._client import (
     Client,
@@ -49,6 +51,7 @@ __all__ = [
     "Batch",
     "Budget",
     "BudgetStatus",
+    "BytesSerde",
     "CancelledError",
     "Client",
     "Condition",
@@ -60,10 +63,12 @@ __all__ = [
     "Failure",
     "Field",
     "Invocation",
+    "InvocationRetryPolicy",
     "InvocationStatus",
     "ItemError",
     "ItemFailure",
     "ItemSuccess",
+    "JsonSerde",
     "KeyedLimit",
     "Limit",
     "LimitError",
@@ -78,8 +83,12 @@ __all__ = [
     "Retry",
     "RetryableError",
     "Rule",
+    "RunOptions",
     "Schedule",
+    "SendHandle",
     "Sent",
+    "Serde",
+    "Servable",
     "Service",
     "SharedStream",
     "State",

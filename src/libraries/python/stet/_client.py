@@ -21,6 +21,7 @@ from ._client_requests import (
     target_of,
 )
 from ._client_session import Session, Settings
+from ._options import names_options, refuse_unknown
 from ._times import delay_of
 
 T = TypeVar("T")
@@ -134,9 +135,8 @@ class _BaseClient:
         Args:
             timeout: The longest wait of each method. By default, a call waits for its handler.
         """
+        refuse_unknown(identity, "The client", ["url", "timeout", *_Identity.__annotations__])
         for name, value in identity.items():
-            if name not in _Identity.__annotations__:
-                raise TypeError(f'The client has no option "{name}"')
             _require_text(value, name)
         seconds = math.inf if timeout is None else timeout.total_seconds()
         token, tenant = identity.get("token"), identity.get("tenant")
@@ -221,6 +221,7 @@ class Client(_BaseClient):
 
     _BLOCKS = False
 
+    @names_options()
     async def call(
         self,
         handler: Callable[[Any, *Input], Awaitable[T]],
@@ -231,6 +232,7 @@ class Client(_BaseClient):
         """Calls a handler, and returns its result. Objects and workflows need a `key`."""
         return await self._call(handler, input, key, idempotency_key)
 
+    @names_options()
     async def send(
         self,
         handler: Callable[[Any, *Input], Awaitable[T]],
@@ -247,6 +249,7 @@ class Client(_BaseClient):
         """Selects a call by its id. The handler gives the result its type."""
         return self._invocation(handler, id)
 
+    @names_options()
     def find(
         self, handler: Callable[..., Awaitable[T]], idempotency_key: str, *, key: str | None = None
     ) -> Invocation[T]:
@@ -263,6 +266,7 @@ class SyncClient(_BaseClient):
 
     _BLOCKS = True
 
+    @names_options()
     def call(
         self,
         handler: Callable[[Any, *Input], Awaitable[T]],
@@ -272,6 +276,7 @@ class SyncClient(_BaseClient):
     ) -> T:
         return _run(self._call(handler, input, key, idempotency_key))
 
+    @names_options()
     def send(
         self,
         handler: Callable[[Any, *Input], Awaitable[T]],
@@ -287,6 +292,7 @@ class SyncClient(_BaseClient):
     def invocation(self, handler: Callable[..., Awaitable[T]], id: str) -> SyncInvocation[T]:
         return SyncInvocation(self._invocation(handler, id))
 
+    @names_options()
     def find(
         self, handler: Callable[..., Awaitable[T]], idempotency_key: str, *, key: str | None = None
     ) -> SyncInvocation[T]:

@@ -90,6 +90,9 @@ def call_request(
 ) -> Request:
     handler = handler_of(function)
     service, io = handler.service_tag, handler.handler_io
+    if len(input) > 1:
+        remedy = "Put several values into a dataclass, and give an object's key as key="
+        raise TypeError(f"A handler takes one input, but got {len(input)}. {remedy}")
     _check_key(handler, key)
     path = path_of(tenant, verb, service.name, *([] if key is None else [key]), handler.name)
     body = io.input_serde.serialize(*input) if input else b""

@@ -29,6 +29,7 @@ from ._limit import Limit, Unit
 from ._links import ApprovalRequest
 from ._lists import ListPage, sort_of, where_of
 from ._operation import Operation
+from ._options import names_options, options_of, refuse_unknown
 from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of
 from ._rounds import Rounds
 from ._scheduler import Scheduler
@@ -118,6 +119,7 @@ class Features:
             raise
         scheduler.require_going()
 
+    @names_options()
     async def fan_out(
         self,
         task: Task[Item, Value],
@@ -163,6 +165,7 @@ class Features:
         send: Callable[[ApprovalRequest[Choice]], object] | None = None,
         show: Callable[[ApprovalRequest[Choice]], object] | None = None,
     ) -> Choice | None: ...
+    @names_options()
     async def approval(
         self,
         title: str,
@@ -186,6 +189,7 @@ class Features:
         choice: Choice | None = await self._scheduler.run(operation)
         return choice
 
+    @names_options()
     async def callback(
         self,
         body_type: TypeForm[T],
@@ -217,6 +221,7 @@ class Features:
             "context.budget", (LIMITS, "budgets"), parameter, lambda it: lowest_budget(it, unit)
         )
 
+    @names_options()
     def list(
         self,
         definition: _Indexed | str,
@@ -326,7 +331,15 @@ class _Extension(Features):
             args, options = send_arguments(method, args, options)
         elif method in ("run", "run_typed") and self._scheduler.rounds is not None:
             return getattr(_sdk_runs, method)(context, *args, **options)
-        return getattr(context, method)(*args, **options)
+        function = getattr(context, method)
+        try:
+            return function(*args, **options)
+        except TypeError as error:
+            # Only a failed call pays for reading the signature.
+            if method != "run_typed" and "unexpected keyword argument" in str(error):
+                known = [*options_of(function), *(["at"] if method in SENDS else [])]
+                refuse_unknown(options, f"context.{method}", known)
+            raise
 
     def sleep(self, delta: timedelta | datetime, *args: object, **options: object) -> object:
         return self._forward("sleep", time_until(delta), *args, **options)

@@ -54,6 +54,7 @@ from ._metadata import (
     metadata,
     tool_metadata,
 )
+from ._options import names_options
 from ._readable import require_readable
 from ._rounds import ORDER, ORDER_METADATA
 from ._running_steps import time_limit_of
@@ -106,7 +107,7 @@ class JobOptions(_Options[Unit], Generic[Unit], total=False):
     It does not run after a cancellation or a kill."""
 
 
-class _HandlerOptions(JobOptions[Unit], Generic[Unit], total=False):
+class HandlerOptions(JobOptions[Unit], Generic[Unit], total=False):
     tool: str | Tool
     """Offers the handler to MCP clients, under this name."""
     schedule: Schedule | Sequence[Schedule]
@@ -302,6 +303,7 @@ def _split(options: Mapping[str, Any]) -> tuple[Any, dict[str, Any]]:
     return own, {name: value for name, value in options.items() if name not in taken}
 
 
+@names_options(_ServiceOptions, restate.Service)
 class Service(_Definition):
     """Like `restate.Service`. By default, each call needs a scope, and reaches only its own."""
 
@@ -312,18 +314,20 @@ class Service(_Definition):
     ) -> None:
         super().__init__(restate.Service, name, {"scope": scope}, options)
 
+    @names_options(HandlerOptions, restate.Service.handler)
     def handler(
         self,
         name: str | None = None,
         *,
         idempotency_retention: timedelta | None = None,
-        **options: Unpack[_HandlerOptions[Unit]],
+        **options: Unpack[HandlerOptions[Unit]],
     ) -> _Decorator[Context]:
         """Adds a handler, and checks the templates of its options against its annotations."""
         register = functools.partial(self._sdk.handler, idempotency_retention=idempotency_retention)
         return self._decorator(register, name, options)
 
 
+@names_options(_ServiceOptions, restate.VirtualObject)
 class VirtualObject(_Definition):
     """Like `restate.VirtualObject`. By default, each call needs a scope, and reaches only its own.
 
@@ -359,7 +363,7 @@ class VirtualObject(_Definition):
         kind: Literal["exclusive"] = "exclusive",
         idempotency_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
-        **options: Unpack[_HandlerOptions[Unit]],
+        **options: Unpack[HandlerOptions[Unit]],
     ) -> _Decorator[ObjectContext]: ...
     @overload
     def handler(
@@ -369,13 +373,15 @@ class VirtualObject(_Definition):
         kind: Literal["shared"],
         idempotency_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
-        **options: Unpack[_HandlerOptions[Unit]],
+        **options: Unpack[HandlerOptions[Unit]],
     ) -> _Decorator[ObjectSharedContext]: ...
+    @names_options(HandlerOptions, restate.VirtualObject.handler)
     def handler(self, name: str | None = None, **options: Any) -> _Decorator[Any]:
         """Adds a handler, and checks the templates of its options against its annotations."""
         return self._decorator(self._sdk.handler, name, options)
 
 
+@names_options(_ServiceOptions, restate.Workflow)
 class Workflow(_Definition):
     """Like `restate.Workflow`. By default, each call needs a scope, and reaches only its own.
 
@@ -398,25 +404,27 @@ class Workflow(_Definition):
         kind = functools.partial(restate.Workflow, state_preload=state_preload)
         super().__init__(kind, name, {"scope": scope, "index": index}, options)
 
+    @names_options(HandlerOptions, restate.Workflow.main)
     def main(
         self,
         name: str | None = None,
         *,
         workflow_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
-        **options: Unpack[_HandlerOptions[Unit]],
+        **options: Unpack[HandlerOptions[Unit]],
     ) -> _Decorator[WorkflowContext]:
         """Adds the handler that runs once for each key."""
         more = {"workflow_retention": workflow_retention, "state_preload": state_preload}
         return self._decorator(self._sdk.main, name, {**options, **more})
 
+    @names_options(HandlerOptions, restate.Workflow.handler)
     def handler(
         self,
         name: str | None = None,
         *,
         idempotency_retention: timedelta | None = None,
         state_preload: bool | list[str] | None = None,
-        **options: Unpack[_HandlerOptions[Unit]],
+        **options: Unpack[HandlerOptions[Unit]],
     ) -> _Decorator[WorkflowSharedContext]:
         """Adds a shared handler."""
         more = {"idempotency_retention": idempotency_retention, "state_preload": state_preload}

@@ -17,6 +17,7 @@ from restate.exceptions import RetryableError
 from . import _tasks, _threads
 from ._causes import describe, in_place_of, with_causes
 from ._durations import print_duration
+from ._options import names_options
 
 _INTERVAL_MAX = timedelta(minutes=10)
 _HOOK_SECONDS_MAX = 5
@@ -25,6 +26,7 @@ _hooks: set[asyncio.Task[None]] = set()
 _logger = logging.getLogger("stet")
 
 
+@names_options()
 @dataclass(frozen=True, kw_only=True)
 class Retry:
     """Bounds the attempts of each step of a handler, and those of its own code.

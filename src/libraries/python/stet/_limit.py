@@ -19,6 +19,7 @@ from typing import (
 
 from ._durations import print_duration
 from ._json import encode, present
+from ._options import names_options
 from ._provider_errors import PROVIDER_BUSY
 
 if TYPE_CHECKING:
@@ -58,6 +59,7 @@ def require_settings(settings: Mapping[str, object], owner: str) -> None:
             raise TypeError(f"{owner} has {value!r} for {name}, which must be an int")
 
 
+@names_options()
 @dataclass(frozen=True)
 class Rate(Generic[Unit_co]):
     """How much may start in any period. Without a unit, it counts calls."""
@@ -75,6 +77,7 @@ class Rate(Generic[Unit_co]):
         )
 
 
+@names_options()
 @dataclass(frozen=True)
 class Budget(Generic[Unit_co]):
     """How much may be used in a calendar period. Without a unit, it counts calls."""
@@ -88,6 +91,7 @@ class Budget(Generic[Unit_co]):
         require_settings({"amount": self.amount, "per": self.per}, "A budget")
 
 
+@names_options()
 @dataclass(frozen=True, kw_only=True)
 class Rule(Generic[Unit_co]):
     """The settings of one level of a limit."""
@@ -191,6 +195,7 @@ def limit(
     units: Sequence[Unit] = (),
     **whole: Unpack[_RuleOptions[Unit]],
 ) -> KeyedLimit[Unit, str, str]: ...
+@names_options(Rule)
 def limit(
     name: str,
     *,

@@ -21,6 +21,7 @@ from ._limit import (
     publish_rules,
     require_settings,
 )
+from ._options import names_options
 from ._schedule import Schedule, schedule_metadata
 from ._serde import PayloadSerde
 from ._state import Field, require_comparable
@@ -32,6 +33,7 @@ Priority = Literal[1, 2, 3, 4, 5]
 ScopeRule = Literal["confined", "required", "inherit, required", "inherit", "none"]
 
 
+@names_options()
 @dataclass(frozen=True, kw_only=True)
 class Debounce:
     """Runs only the last of many calls, after `quiet` without a newer one."""
@@ -40,6 +42,7 @@ class Debounce:
     max_wait: timedelta | None = None
 
 
+@names_options()
 @dataclass(frozen=True, kw_only=True)
 class Batch:
     """Runs many calls as one. The handler takes a list, and returns one or nothing."""
@@ -49,6 +52,7 @@ class Batch:
     quiet: timedelta | None = None
 
 
+@names_options()
 @dataclass(frozen=True)
 class Tool:
     """Offers a handler to MCP clients, which read its docstring and the type of its input.
@@ -88,6 +92,7 @@ class CallOptions(TypedDict, Generic[Unit], total=False):
 CALL_OPTIONS = frozenset(CallOptions.__annotations__)
 
 
+@names_options(CallOptions)
 def metadata(
     *,
     scope: ScopeRule = "none",
@@ -116,6 +121,7 @@ def metadata(
     return _with_prefix(own) | of_calls
 
 
+@names_options(CallOptions)
 def handler_metadata(
     input_type: object,
     output_type: object = None,
@@ -168,8 +174,6 @@ def call_metadata(
 
 def _check_combination(options: CallOptions[Any], owner: str) -> None:
     given = set(options)
-    for unknown in sorted(given - CALL_OPTIONS):
-        raise TypeError(f'{owner} has no option "{unknown}"')
     require_settings(options, owner)
     groupings = given & {"debounce", "batch", "singleton"}
     if len(groupings) > 1:

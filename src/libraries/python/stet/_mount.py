@@ -10,6 +10,7 @@ import restate
 
 from ._app import AsgiApp, create_app
 from ._mount_response import Response
+from ._options import names_options
 from ._serve import read_keys, report
 
 _NO_KEYS = (
@@ -24,6 +25,7 @@ _WSGI_CONCURRENCY = 2
 WSGI = "stet.wsgi"
 
 
+@names_options(restate.app)
 def asgi(
     services: Iterable[restate.Servable],
     *,
@@ -75,6 +77,7 @@ def asgi(
     return app
 
 
+@names_options(restate.app)
 def django_path(
     services: Iterable[restate.Servable],
     route: str = "api/stet/",

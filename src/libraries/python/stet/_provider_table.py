@@ -1,24 +1,31 @@
 """Sorts the errors of the clients of OpenAI, Azure, Anthropic and Google.
 
-TypeScript has the same table, and both are tested against `test/integration/providers/errors.json`.
+This module knows the shapes of their errors. `providers.json`, which TypeScript reads too, says
+what the providers' answers mean.
 """
 
 import contextlib
 import functools
+import json
 import math
 import re
 import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from email.utils import parsedate_to_datetime
+from importlib import resources
 from typing import Any, Literal
 
 #: `busy`: the step waits as the provider asks. `hopeless`: this request can never succeed, so the
-#: step ends. `operator`: a key, a model's name or the credit is wrong. `unknown`: the provider may
-#: have billed the request, so the step keeps its cost.
+#: step ends. `operator`: a key, a model's name or the credit is wrong. `unknown`: the error may
+#: pass. The step keeps its cost if the provider may have billed it.
 ProviderErrorKind = Literal["busy", "hopeless", "operator", "unknown"]
 
+_TABLE = json.loads(resources.files("stet").joinpath("providers.json").read_bytes())
 _CAUSES_MAX = 8
+#: A provider may quote a whole request, and the patterns would then take long.
+_TEXT_CHARACTERS_MAX = 4_000
+_REFUSALS = range(400, 500)
 _DELAY_MS_MAX = 2**53 - 1
 #: The packages whose `APIError` is a model provider's.
 _CLIENTS = re.compile(r"(openai|anthropic|google\.genai)\b.*:APIError")
@@ -29,37 +36,12 @@ _LOST_REQUESTS = re.compile(
 )
 #: With such a cause, no request has left the process.
 _UNSENT = re.compile(r"httpx2?\b.*:Connect(Error|Timeout)")
-#: The clients raise errors that begin with these texts by themselves.
-_NO_KEY = re.compile(
-    r'Missing credentials\. Please|"?Could not resolve authentication me|No API key was provided'
-)
 _FILTERED = re.compile(r"openai\b.*:ContentFilterFinishReasonError")
-#: Only model providers use these codes, so they count in any error.
 _MODEL_CODES: dict[str, ProviderErrorKind] = {
-    "context_length_exceeded": "hopeless",
-    "content_filter": "hopeless",
-    "content_policy_violation": "hopeless",
-    "insufficient_quota": "operator",
-    "credit_balance_exhausted": "operator",
-    "billing_hard_limit_reached": "operator",
-    "enforced_spend_limit_reached": "operator",
-    "model_not_found": "operator",
+    **dict.fromkeys(_TABLE["modelCodes"]["hopeless"], "hopeless"),
+    **dict.fromkeys(_TABLE["modelCodes"]["operator"], "operator"),
 }
-#: Other APIs have such codes too, so they count only in a model client's error.
-_OPERATOR_CODES = {
-    *("API_KEY_INVALID", "FAILED_PRECONDITION", "OperationNotSupported"),
-    *("billing_not_active", "invalid_api_key", "unknown_model"),
-}
-_OPERATOR_TEXT = re.compile(
-    "Your credit balance|You have reached your specified|This organization has been disabled"
-    r"|You exceeded your current quota.*\blimit: 0\b",
-    re.DOTALL,
-)
-_STATUSES: dict[ProviderErrorKind, tuple[int, ...]] = {
-    "busy": (429, 503, 529),
-    "hopeless": (400, 413, 415, 422),
-    "operator": (401, 402, 403, 404),
-}
+_STATUSES: dict[ProviderErrorKind, list[int]] = _TABLE["statuses"]
 #: A code with digits or blanks could hold a key, or a word on which a limit backs off.
 _HARMLESS_CODE = re.compile("[A-Za-z_]{1,48}")
 
@@ -91,10 +73,8 @@ def sort_error(raised: BaseException, has_cost: bool) -> Sorted | None:
     # A framework's error repeats the status or the code, and leaves the headers with its cause.
     clients = [error for error in chain if _is_of_client(error)]
     for error in clients or [it for it in chain if _MODEL_CODES.keys() & _codes_of(it)]:
-        found = _sorted(_kind_of(error), error)
-        is_unsent = any(_is_of(_UNSENT, it) for it in chain)
-        return replace(found, is_billed=False) if is_unsent else found
-    if any(_NO_KEY.match(str(error)) for error in chain):
+        return replace(_sorted(_kind_of(error), error), is_billed=_billing_of(error, chain))
+    if any(_matches(_TABLE["ownErrors"]["noKeyTexts"], error) for error in chain):
         return Sorted("operator")
     if any(_is_of(_FILTERED, error) for error in chain):
         return Sorted("hopeless", code="content_filter", is_billed=True)
@@ -128,22 +108,44 @@ def _is_of_client(error: BaseException) -> bool:
 
 def _kind_of(error: BaseException) -> ProviderErrorKind:
     codes, status = _codes_of(error), _status_of(error) or 0
-    text = str(_body_of(error).get("message"))
     for code in codes:
         if code in _MODEL_CODES:
             return _MODEL_CODES[code]
-    if _OPERATOR_CODES.intersection(codes) or _OPERATOR_TEXT.match(text):
-        return "operator"
-    # OpenAI answers 429 to a request that is above a whole minute's quota.
-    if text.startswith("Request too large"):
-        return "hopeless"
+
+    def fits(rule: Mapping[str, Any]) -> bool:
+        has_code = any(code in rule["codes"] for code in codes)
+        return has_code or _matches(rule["texts"], _body_of(error).get("message"))
+
+    for rule in filter(fits, _TABLE["rules"]):
+        ruled: ProviderErrorKind = rule["kind"]
+        return ruled
+    kind = _kind_of_status(status, _headers_of(error).get("x-should-retry"))
+    may_pass = status in _TABLE["passing"]["statuses"] or fits(_TABLE["passing"])
+    return "unknown" if kind == "hopeless" and may_pass else kind
+
+
+def _kind_of_status(status: int, advice: str | None) -> ProviderErrorKind:
     kind = next((kind for kind, each in _STATUSES.items() if status in each), None)
-    advice = _headers_of(error).get("x-should-retry")
     if kind is None:
-        return "hopeless" if advice == "false" and status >= 400 else "unknown"
+        return "hopeless" if advice == "false" and status in _REFUSALS else "unknown"
     if advice == "false" and kind == "busy":
         return "operator"
     return "busy" if advice == "true" else kind
+
+
+def _billing_of(found: BaseException, chain: list[BaseException]) -> bool | None:
+    """Returns None if the kind decides."""
+    if any(type(it).__name__ in _TABLE["ownErrors"]["billedNames"] for it in chain):
+        return True
+    status = _status_of(found) or 0
+    if status in _REFUSALS and status not in _TABLE["timeouts"]["statuses"]:
+        return False
+    return False if any(_is_of(_UNSENT, it) for it in chain) else None
+
+
+def _matches(patterns: list[str], text: object) -> bool:
+    start = str(text)[:_TEXT_CHARACTERS_MAX]
+    return any(re.search(pattern, start, re.DOTALL) for pattern in patterns)
 
 
 def _sorted(kind: ProviderErrorKind, error: BaseException, is_plain: bool = False) -> Sorted:
@@ -167,6 +169,9 @@ def _body_of(error: BaseException) -> Mapping[str, Any]:
         # The body may be no JSON, or a stream that nobody has read.
         with contextlib.suppress(ValueError, RuntimeError):
             body = answered.response.json()
+    # Google's streaming routes put their error into a list.
+    if isinstance(body, list) and body:
+        body = body[0]
     if not isinstance(body, Mapping):
         return {"code": getattr(error, "code", None)}
     return body["error"] if isinstance(body.get("error"), Mapping) else body

@@ -10,8 +10,10 @@ from restate.serde import Serde
 
 from ._durations import print_duration
 from ._json import present
+from ._options import names_options
 
 
+@names_options()
 @dataclass(frozen=True, kw_only=True)
 class Schedule:
     """Says when Stet calls a handler, once it is registered with `--apply-rules`."""

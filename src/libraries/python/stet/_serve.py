@@ -18,6 +18,7 @@ import restate
 from restate.server import install_shutdown_hook
 
 from ._app import create_app
+from ._options import names_options
 
 if TYPE_CHECKING:
     from ._draining_server import DrainingServer
@@ -37,6 +38,7 @@ _EXIT_SECONDS = 1
 _NAMED_CALLS_MAX = 20
 
 
+@names_options(restate.app)
 def serve(
     services: Iterable[restate.Servable],
     *,

@@ -23,6 +23,7 @@ from ._serde import checked_json
 T = TypeVar("T")
 #: A step with a timeout makes as many attempts as Stet's default policy.
 _TIMED_ATTEMPTS_MAX = 70
+_HAS_RUN = ". The step has run, and is not retried. Return plain data, such as an id or nothing"
 
 
 class StepOptions(PermitOptions[T, Unit], RetryOptions, Generic[T, Unit], total=False):
@@ -39,10 +40,19 @@ def limited_step(
     scheduler: Scheduler,
     options: StepOptions[T, Any],
     create: Callable[[RunStep], Operation[T]],
+    own_options: tuple[str, ...] = (),
 ) -> Operation[T]:
-    """Runs the operation that `create` makes, with the limit and the retries of the options."""
+    """Runs the operation that `create` makes, with the limit and the retries of the options.
+
+    Args:
+        own_options: The names of the options that the caller has taken out.
+    """
     for unknown in sorted(options.keys() - StepOptions.__annotations__.keys()):
-        raise TypeError(f'A step has no option "{unknown}"')
+        known = ", ".join([*StepOptions.__annotations__, *own_options])
+        raise TypeError(
+            f'A step has no option "{unknown}". It takes {known}. To give its function a keyword '
+            f"argument, pass functools.partial(function, {unknown}=...)"
+        )
     if not callable(options.get("classify_error") or callable):
         raise TypeError("The option classify_error of a step must be a function")
     retries: Any = present(**{name: options.get(name) for name in RetryOptions.__annotations__})
@@ -93,10 +103,13 @@ class Action:
             result = await self._failures.call(self.name, function)
         try:
             if self._hint is inspect.Signature.empty and to_json(result) != result:
-                raise TypeError("its function needs a return annotation, which a lambda lacks")
+                raise TypeError(_missing_annotation(self._function, result))
         except (TypeError, ValueError) as error:
-            raise TerminalError(f"{self._owner} cannot be recorded: {error}") from error
-        return recordable(self._hint, result, self._owner, is_trusted=True)
+            raise TerminalError(f"{self._owner} cannot be recorded: {error}{_HAS_RUN}") from error
+        try:
+            return checked_json(self._hint, result, self._owner, is_trusted=True)
+        except TypeError as error:
+            raise TerminalError(f"{error}{_HAS_RUN}") from error
 
     def read(self, data: object) -> Any:
         return read(self._hint, data, is_trusted=True)
@@ -108,6 +121,22 @@ def recordable(hint: object, value: object, owner: str, is_trusted: bool = False
         return checked_json(hint, value, owner, is_trusted)
     except TypeError as error:
         raise TerminalError(str(error)) from error
+
+
+def _missing_annotation(function: Callable[..., object], result: object) -> str:
+    while isinstance(function, functools.partial):
+        function = function.func
+    name = getattr(function, "__name__", type(function).__name__)
+    need = f"needs a return annotation for a value of the type {_changed_type(result).__name__}"
+    if name == "<lambda>":
+        return f"its function {need}, which a lambda cannot have"
+    return f"the function {name} {need}"
+
+
+def _changed_type(value: object) -> type:
+    """Returns the type of the first part of a value that JSON does not keep."""
+    parts = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+    return next((_changed_type(it) for it in parts if to_json(it) != it), type(value))
 
 
 def _result_type_of(function: Callable[..., object]) -> object:

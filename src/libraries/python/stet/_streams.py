@@ -14,6 +14,7 @@ from ._durations import print_duration
 from ._json import present
 from ._limit import Unit
 from ._operation import Operation, call
+from ._options import names_options
 from ._readable import require_readable
 from ._scheduler import Scheduler
 from ._serde import checked_json
@@ -77,6 +78,7 @@ class Stream(Generic[Message]):
         """
         context = self._scheduler.context
 
+        @names_options()
         def create() -> Operation[T]:
             step = functools.partial(
                 streamed_step,
@@ -86,7 +88,7 @@ class Stream(Generic[Message]):
                 lambda message: recordable(self._message_type, message, self._owner),
                 present(reset=reset, keep=keep or None),
             )
-            return limited_step(self._scheduler, options, step)
+            return limited_step(self._scheduler, options, step, ("keep", "reset"))
 
         return self._scheduler.step(name, options.get("timeout"), create)
 
@@ -95,6 +97,7 @@ class Stream(Generic[Message]):
         messages = [checked_json(self._message_type, it, self._owner) for it in (message, *more)]
         return self._call("append", messages, _read_end)
 
+    @names_options()
     def create(
         self,
         *,
@@ -120,6 +123,7 @@ class Stream(Generic[Message]):
         )
         return self._call("create", settings, _read_end)
 
+    @names_options()
     def share(
         self,
         *,
@@ -130,6 +134,7 @@ class Stream(Generic[Message]):
         grant = present(access=access, expires_in=print_duration(expires_in, "expires_in"))
         return self._call("share", grant, lambda answer: _json.read(SharedStream, answer))
 
+    @names_options()
     async def messages(self, offset: str | None = None, *, or_none: bool = False) -> list[Message]:
         """Returns all messages so far, or those after an offset, without those of failed runs.
 

@@ -4,11 +4,14 @@ from collections.abc import Awaitable, Callable
 from datetime import timedelta
 from typing import Any, Literal, Protocol, Unpack, overload
 
+import restate
+
 from ._context import Context
-from ._definitions import JobOptions, Service
+from ._definitions import HandlerOptions, JobOptions, Service
 from ._fan_out import Item, Task, Value
 from ._fan_out_parts import run_part
 from ._limit import Unit
+from ._options import names_options
 from ._serde import TypedSerde
 
 
@@ -21,6 +24,7 @@ class _Decorator(Protocol):
     def __call__(self, function: Callable[[Context, Item], Value], /) -> Task[Item, Value]: ...
 
 
+@names_options(HandlerOptions, restate.Service.handler)
 def task(
     name: str,
     *,

@@ -10,6 +10,7 @@ from typing import TypedDict, Unpack
 
 from ._durations import print_duration
 from ._http import Connection, Response
+from ._options import names_options
 
 _TIMEOUT_SECONDS = 10
 
@@ -37,6 +38,7 @@ class TokenError(Exception):
         self.status = status
 
 
+@names_options(_Limits)
 async def create_token(url: str, token: str, **limits: Unpack[_Limits]) -> EndUserToken:
     """Returns a token of the role `end-user`, for a page or an MCP client. Stet stores nothing.
 
@@ -45,8 +47,6 @@ async def create_token(url: str, token: str, **limits: Unpack[_Limits]) -> EndUs
     `users/NAME/7`. It lasts an hour by default, and a day at most.
     """
     for name, value in {"url": url, "token": token, **limits}.items():
-        if name not in {"url", "token", *_Limits.__annotations__}:
-            raise TypeError(f'create_token has no option "{name}"')
         # A failed lookup of the user must not give a token for all users.
         if value is None or value == "":
             raise TypeError(f"create_token has no value for {name}")

@@ -13,6 +13,7 @@ from typing import Any
 import httpx2
 import pytest
 import stet
+from provider_methods import METHODS, ask
 from providers import CASES, Provider
 from restate.exceptions import RetryableError, TerminalError
 from stet._provider_errors import Classify, Payer, ProviderFailureError, sorting
@@ -49,6 +50,7 @@ def raised_for(error: Exception, classify: Classify | None = None, has_cost: boo
 def test_the_table(name: str, provider: Provider, caplog: pytest.LogCaptureFixture) -> None:
     case, api = CASES[name], name.split("-", maxsplit=1)[0]
     breaks, kind = case.get("breaks"), case["kind"]
+    is_billed = case.get("isBilled", kind == "unknown")
     seconds = 0.1 if breaks == "silence" else 50
     errors: list[Exception] = []
     for client in [api, "httpx2"] if api == "openai" and breaks != "event" else [api]:
@@ -69,8 +71,35 @@ def test_the_table(name: str, provider: Provider, caplog: pytest.LogCaptureFixtu
         message = found.message_for(Payer("inv_1", None), is_repeat=False)
         assert "SECRET" not in message
         assert bool(re.search(r"PROVIDER_BUSY|\b429\b", message)) == (kind == "busy")
-        assert ("stet.unbilled=inv_1.handler " in message) == (kind != "unknown")
+        assert ("stet.unbilled=inv_1.handler " in message) != is_billed
         assert "SECRET" in caplog.text or not isinstance(case.get("body"), dict)
+
+
+# The clients warn of their experimental and their deprecated methods.
+@pytest.mark.filterwarnings("ignore:(?s).*(experimental|deprecated)", "ignore::DeprecationWarning")
+@pytest.mark.parametrize(("client", "path", "options"), METHODS)
+def test_each_method(client: str, path: str, options: dict[str, Any], provider: Provider) -> None:
+    api = client.replace("vertex", "google")
+    for name, is_async in (("rate", True), ("key", True), ("rate", False), ("context", False)):
+        case = CASES[f"{api}-{name}"]
+        url = f"http://127.0.0.1:{provider.server_port}/{case['name']}"
+
+        with pytest.raises(ProviderFailureError) as raised, sorting("ask", None, has_cost=True):
+            asyncio.run(ask(client, path, options, url, is_async))
+
+        found = raised.value.sorted
+        expected = tuple(map(case.get, ("kind", "status", "code", "delayMs")))
+        assert (found.kind, found.status, found.code, found.delay_ms) == expected
+
+
+def test_an_interaction_that_is_refused_after_its_first_request_keeps_its_cost() -> None:
+    errors = importlib.import_module("google.genai.errors")
+    interrupted = errors.ContinuationInterruptedError("Interrupted", continuation_token="a")
+    interrupted.__cause__ = errors.ClientError(429, {}, httpx2.Response(429))
+
+    found = raised_for(interrupted).sorted
+
+    assert (found.kind, found.is_billed) == ("busy", True)
 
 
 @pytest.mark.parametrize(

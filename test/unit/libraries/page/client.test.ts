@@ -223,18 +223,6 @@ test.each<[object, string]>([
   expect(requests).toEqual([]);
 });
 
-test("a send warns of an unknown option", async () => {
-  using log = vi.spyOn(console, "warn").mockReturnValue();
-  answerWith(five);
-
-  await send.ask("Hello", { idempotencyKey: "a" });
-  await send.ask("Hello", { jobId: "a" } as object);
-
-  expect(log.mock.calls).toEqual([
-    ['[stet] A send ignores the option "jobId". It takes idempotencyKey, delay, at and signal'],
-  ]);
-});
-
 test("find names the object, the tenant and the key as a send spells it", async () => {
   const requests = answerWith(() => Response.json({ stage: "started", paused: true }));
   const { find } = chats.get("a/b");

@@ -1,0 +1,45 @@
+/**
+ * Checks the names of options, for programs that no compiler has checked. Each function takes the
+ * known names as the text that it prints, such as `"url, token"`.
+ */
+
+/** Options may come from data, so their names have no bound of their own. */
+const WARNINGS_MAX = 100;
+const NAME_CHARACTERS_MAX = 100;
+const warned = new Set<string>();
+
+/** These are the options of the SDK's `createEndpointHandler`. */
+export const ENDPOINT_OPTIONS =
+  "services, identityKeys, defaultServiceOptions, logger, journalValueCodecProvider, bidirectional";
+
+/** These are the SDK's options for the retries of a run. */
+export const RETRY_OPTIONS =
+  "maxRetryAttempts, maxRetryDuration, initialRetryInterval, maxRetryInterval, retryIntervalFactor";
+
+/** @throws TypeError if an option is unknown */
+export function refuseUnknown(options: object, owner: string, known: string): void {
+  const [name] = unknownOf(options, known);
+  if (name === undefined) return;
+  throw new TypeError(`${owner} has no option "${name}". It takes ${known}`);
+}
+
+/** Warns once of each unknown option that has a value, where a released version has ignored it. */
+export function warnOfUnknown(options: object | undefined, owner: string, known: string): void {
+  for (const name of unknownOf(options ?? {}, known)) {
+    const shown = name.slice(0, NAME_CHARACTERS_MAX);
+    const text = `${owner} has got the unknown option "${shown}". It takes ${known}`;
+    const hasValue = Object(options)[name] !== undefined;
+    if (!hasValue || warned.has(text) || warned.size >= WARNINGS_MAX) continue;
+    warned.add(text);
+    warn(text);
+  }
+}
+
+export function warn(text: string): void {
+  // biome-ignore lint/suspicious/noConsole: a web app collects its logs from the console
+  console.warn(`[stet] ${text}`);
+}
+
+function unknownOf(options: object, known: string): string[] {
+  return Object.keys(options).filter((name) => !known.split(", ").includes(name));
+}
