@@ -60,7 +60,7 @@ export function* limitedStep<T>(
   const policy = { ...retries };
   const retry = job?.settings.retry;
   if (retry !== undefined) {
-    const { firstMs, maxMs } = intervalsOf(retry, initialRetryInterval);
+    const { firstMs, maxMs } = intervalsOf(retry, retries.initialRetryInterval);
     policy.maxRetryAttempts ??= retry.maxAttempts;
     policy.initialRetryInterval ??= firstMs;
     policy.maxRetryInterval ??= maxMs;

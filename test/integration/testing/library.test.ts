@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { advanceToNextMonth } from "#fixtures/next-month";
 import * as stet from "#libraries/handlers/index";
 import { connect, follow } from "#libraries/page/index";

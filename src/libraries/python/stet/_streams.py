@@ -78,7 +78,6 @@ class Stream(Generic[Message]):
         """
         context = self._scheduler.context
 
-        @names_options()
         def create() -> Operation[T]:
             step = functools.partial(
                 streamed_step,
