@@ -23,7 +23,7 @@ import type { Scheduler } from "./scheduler.ts";
 
 /** A step with a timeout makes as many attempts as Stet's default policy. */
 const TIMED_ATTEMPTS_MAX = 70;
-const STEP_OPTIONS = `limit, cost, used, priority, maxWait, timeout, classifyError, ${RETRY_OPTIONS}`;
+const OPTIONS = `limit, cost, used, priority, maxWait, timeout, classifyError, ${RETRY_OPTIONS}`;
 
 export interface Timed {
   /**
@@ -51,7 +51,7 @@ export function* limitedStep<T>(
   create: (run: RunStep) => Operation<T>,
   ownOptions: string,
 ): Operation<T> {
-  refuseUnknown(options, "A step", `${STEP_OPTIONS}, ${ownOptions}`);
+  refuseUnknown(options, "A step", `${OPTIONS}, ${ownOptions}`);
   const { limit, cost, used, priority, maxWait, timeout, classifyError, ...retries } = options;
   refuseUndefinedLimits(options, "A step");
   if (classifyError !== undefined && typeof classifyError !== "function") {

@@ -154,6 +154,21 @@ test("without retry, onError gets the numbers of the call's attempts", async () 
   expect(seen).toEqual([1, 2, 3]);
 });
 
+test("a step's own number of attempts keeps the delays of its job", async () => {
+  await play("nine", (context) => context.step("post", fail, { maxRetryAttempts: 3 }));
+
+  expect(seen).toEqual([0, 15, 45]);
+});
+
+test("a plain run warns of an unknown option, and runs", async () => {
+  using log = vi.spyOn(console, "warn").mockReturnValue();
+
+  await play("three", (context) => context.run("post", seeSecond, { retries: 3 } as object));
+
+  expect(seen).toEqual([0]);
+  expect(log).toHaveBeenCalledWith(expect.stringMatching(/"retries".*maxRetryAttempts/));
+});
+
 test("a plain run keeps its own retry options", async () => {
   await play("three", (context) => context.run("post", fail, { maxRetryAttempts: 2 }));
 

@@ -86,7 +86,7 @@ describe.concurrent("the table", () => {
     const httpOptions = { baseUrl: `${provider.url}/google-rate` };
     const { interactions } = new GoogleGenAI({ apiKey: "mock", vertexai: false, httpOptions });
     const interrupt = (cause: unknown) => {
-      throw new ContinuationInterruptedError({ message: "", continuationToken: "a", cause });
+      throw Reflect.construct(ContinuationInterruptedError, [{ message: "", cause }]);
     };
 
     const { failure } = await failureOf(() =>

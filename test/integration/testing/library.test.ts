@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { advanceToNextMonth } from "#fixtures/next-month";
 import * as stet from "#libraries/handlers/index";
 import { connect, follow } from "#libraries/page/index";
@@ -149,17 +149,6 @@ describe("a step with a limit", () => {
 
     const refused = expect.stringMatching(/cannot be recorded.*The step has run.*an id or nothing/);
     expect(results).toEqual([refused, refused, "4", refused]);
-  });
-
-  test("of the SDK warns of an unknown option, and runs", async () => {
-    using log = vi.spyOn(console, "warn").mockReturnValue();
-
-    const result = await play("unknown-option", (context) =>
-      context.run("a", () => 1, { retries: 3, maxRetryAttempts: 3 } as object),
-    );
-
-    expect(result).toBe(1);
-    expect(log.mock.calls).toEqual([[expect.stringMatching(/"retries".*maxRetryAttempts/)]]);
   });
 
   test("does not run without its limit if that is undefined", async () => {

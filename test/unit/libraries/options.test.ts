@@ -61,7 +61,7 @@ const chat = { send: async () => url, resume: job };
 const worker = { services, port: 0, handleSignals: false };
 const listener = { port: 0, host: "127.0.0.1" };
 const signal = AbortSignal.abort();
-const source = { to: "127.0.0.1:9", producer: "a", records: [] };
+const source = { to: "127.0.0.1:9", producer: "a", records: [], signal };
 
 /** These ignored an unknown option in 0.6.0. */
 const WARNED: Row[] = [
@@ -86,7 +86,7 @@ const WARNED: Row[] = [
     async (more) => (await serveGrpc(job as never, { ...listener, ...more })).close(),
   ],
   ["clusterFetch", "fetch", (more) => clusterFetch({ urls: [url], ...more })],
-  ["ingest", "onRetry", (more) => ingest({ ...source, ...more })],
+  ["ingest", "onRetry", (more) => ingest({ ...source, ...more }).catch(() => {})],
   ["streamOf", "url", (more) => streamOf(plain, "a", more)],
 ];
 
