@@ -147,7 +147,7 @@ describe("a step with a limit", () => {
       await context.step("unread", () => "x" as never, { serde }).catch(String),
     ]);
 
-    const refused = expect.stringContaining("cannot be recorded");
+    const refused = expect.stringMatching(/cannot be recorded.*The step has run.*an id or nothing/);
     expect(results).toEqual([refused, refused, "4", refused]);
   });
 
