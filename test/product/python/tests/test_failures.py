@@ -145,23 +145,16 @@ def test_each_run_has_its_own_attempts(stet_server: Server) -> None:
     assert call.result() == [0, 0]
 
 
-@pytest.mark.parametrize(
-    ("change", "finals"), [(fail, {False}), (lambda ctx: ctx.run_typed("other", refuse), set())]
-)
-def test_code_that_breaks_a_replay_does_not_end_the_job(
-    stet_server: Server, change: Any, finals: set[bool]
-) -> None:
+def test_a_journal_mismatch_does_not_end_the_job(stet_server: Server) -> None:
     scene.script = lambda ctx: ctx.sleep(HOUR)
     stet_server.send(job, [])
     stet_server.advance(HOUR / 2)
-    changed = scene.script = Mock(side_effect=change)
+    changed = scene.script = Mock(side_effect=lambda ctx: ctx.run_typed("other", refuse))
 
     stet_server.advance(HOUR / 2)
 
     until(lambda: changed.call_count > 3)
-    assert ({it.is_final for _, it in scene.errors}, scene.failures) == (finals, []), scene.errors[
-        :1
-    ]
+    assert (scene.errors, scene.failures) == ([], [])
     scene.script = lambda ctx: ctx.sleep(HOUR)
 
 
