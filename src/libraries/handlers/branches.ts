@@ -1,15 +1,45 @@
 /**
  * Branches that await timers or requests can reach their steps in another order in a replay. If
- * those steps have one name, the SDK sees no difference. So such a step appends its branch to its
- * result, as blanks that JSON ignores, and a replay compares that.
+ * those steps have one name, the SDK sees no difference. So such a step marks its result with its
+ * branch, and a replay compares that.
  */
 import type { RunStep, Serde } from "#libraries/client/stream-types";
+import {
+  ASIDE,
+  CONTESTED,
+  findBranch,
+  hasPositions,
+  MAIN,
+  splitMark,
+  withMark,
+} from "./branch-marks.ts";
 import type { Loop } from "./loop.ts";
 
-const FRAMES_MAX = 64;
-const BLANKS = new Set(new TextEncoder().encode("\r \t"));
 const WARNINGS_MAX = 100;
+const REMEDY = "Give each step a name of its own, or move those awaits into steps";
 const warned = new Set<string>();
+
+/** Watches one step. Each method throws, after it has failed the attempt, if steps have swapped. */
+export interface Watch {
+  /** Notes that the step has run or failed, and so has taken no other's result. */
+  noteRun(): undefined;
+  /** Returns a serde that writes and compares the marks. */
+  around<T>(serde: Serde<T>): Serde<T>;
+}
+
+/** What one attempt knows of the steps that have one name. */
+interface Twins {
+  count: number;
+  /** The loop's `strays` when the handler made the last of them. */
+  strays: number;
+  /** One of them is `MAIN` now. */
+  hasMain?: boolean;
+  /** One of them has got the result of a step that was `MAIN`. */
+  hadMain?: boolean;
+  hasAsideTakenMain?: boolean;
+  /** It is `cached` if no foreign await preceded that step, which can make any code `MAIN`. */
+  mainTakingAside?: "awaited" | "cached";
+}
 
 /**
  * A branch that differs from the recorded one proves nothing, since a cache or an update of the
@@ -21,63 +51,73 @@ export class Branches {
   readonly #takers = new Map<string, string>();
   /** These steps have got no other's result: they ran, or failed, or the journal does not say. */
   readonly #innocent = new Set<string>();
-  /** For the last step of each name whose branch is unknown, this has the loop's `strays`. */
-  readonly #unplaced = new Map<string, number>();
+  readonly #twins = new Map<string, Twins>();
 
   constructor(loop: Loop) {
     this.#loop = loop;
   }
 
-  /** Call it where the handler makes a step. Its result watches the runs. */
-  watch(name: string, isJson: boolean): (run: RunStep) => RunStep {
+  /** Call it where the handler makes a step. It returns undefined if there is nothing to watch. */
+  watch(name: string, isJson: boolean): Watch | undefined {
     const { strays, isReplaying } = this.#loop;
-    const hasStrayed = strays > 0;
-    const branch =
-      isJson && (hasStrayed || isReplaying || this.#takers.size > 0) ? findBranch() : "";
-    if (branch === "" && hasStrayed) this.#warnOfTwin(name, strays);
-    if (branch === "") return (run) => run;
-    const note = (recorded = branch) => this.#note(name, branch, recorded);
-    return (run) =>
-      function* <T>(_: string, action: (failures: number) => Promise<T>, serde: Serde<T>) {
-        const perform = async (failures: number) => note() ?? action(failures);
-        try {
-          return yield* run<T>(name, perform, {
-            serialize: (value) => withMark(serde.serialize(value), hasStrayed ? branch : ""),
-            deserialize: (bytes) => note(readMark(bytes)) ?? serde.deserialize(bytes),
-          });
-        } catch (error) {
-          note();
-          throw error;
-        }
-      };
+    if (strays === 0 && !isReplaying && this.#takers.size === 0) return undefined;
+    const twins = this.#twins.get(name) ?? { count: 0, strays: 0 };
+    const followsAwait = strays > twins.strays;
+    const branch = isJson ? findBranch() : ASIDE;
+    const isPlaced = hasPositions(branch);
+    if (!isPlaced && followsAwait && twins.strays > 0) this.#warnOfTwin(name);
+    this.#twins.set(name, Object.assign(twins, { count: twins.count + 1, strays }));
+    twins.hasMain ||= branch === MAIN;
+    if (!isJson) return undefined;
+    const markOf = (): string => {
+      if (isPlaced ? strays === 0 : !followsAwait) return "";
+      return branch === ASIDE && this.#loop.hasFault && twins.strays > strays ? CONTESTED : branch;
+    };
+    const note = (mark: string): undefined => {
+      if (mark === CONTESTED) this.#fail(name, "cannot be told apart in a replay");
+      const isSwap = isPlaced
+        ? this.#swapsPositions(name, branch, mark)
+        : swapsSides(twins, { branch, mark, followsAwait });
+      if (isSwap) this.#fail(name, "have swapped their results");
+    };
+    return {
+      noteRun: () => note(""),
+      around: (serde) => ({
+        serialize: (value) => withMark(serde.serialize(value), markOf()),
+        deserialize(bytes) {
+          const { json, mark } = splitMark(bytes);
+          return note(mark) ?? serde.deserialize(json);
+        },
+      }),
+    };
   }
 
   /** These steps may as well follow each other, so a process warns only once of each name. */
-  #warnOfTwin(name: string, strays: number): void {
-    const before = this.#unplaced.get(name) ?? strays;
-    this.#unplaced.set(name, strays);
-    if (before === strays || warned.has(name) || warned.size >= WARNINGS_MAX) return;
+  #warnOfTwin(name: string): void {
+    if (warned.has(name) || warned.size >= WARNINGS_MAX) return;
     warned.add(name);
     this.#loop.log(
       `Two steps "${name}" follow awaits of timers, requests or the like. If they are in ` +
-        "parallel branches, a replay can swap their results. Move those awaits into steps",
+        `parallel branches, a replay can swap their results. ${REMEDY}`,
     );
   }
 
-  /** @throws Error after it has failed the attempt, if two steps have swapped */
-  #note(name: string, branch: string, recorded: string): undefined {
-    // A trace lacks the combinators that do not await it yet, so only like depths compare.
-    const isOwn = recorded === branch || recorded.split("\r").length !== branch.split("\r").length;
-    const [step, owner] = [name + branch, name + recorded];
-    if (isOwn) this.#innocent.add(step);
-    else this.#takers.set(owner, step);
-    if (isOwn ? !this.#takers.has(step) : !this.#hasLost(owner, step)) return;
+  #fail(name: string, problem: string): never {
     const error = new Error(
-      `Steps "${name}" of two branches have swapped their results, since they have awaited ` +
-        "timers, requests or the like, which end in any order. Move those awaits into steps",
+      `Steps "${name}" of two branches ${problem}, since they have awaited timers, requests or ` +
+        `the like, which end in any order. ${REMEDY}`,
     );
     this.#loop.fail(error);
     throw error;
+  }
+
+  #swapsPositions(name: string, branch: string, mark: string): boolean {
+    // A trace lacks the combinators that do not await it yet, so only like depths compare.
+    const isOwn = mark === branch || mark.split("\r").length !== branch.split("\r").length;
+    const [step, owner] = [name + branch, name + mark];
+    if (isOwn) this.#innocent.add(step);
+    else this.#takers.set(owner, step);
+    return isOwn ? this.#takers.has(step) : this.#hasLost(owner, step);
   }
 
   /** Returns true if the owner of a result is there too, and did not merely get the next one. */
@@ -91,29 +131,34 @@ export class Branches {
 }
 
 /**
- * Returns the positions of the present code in `Promise.all` and its kin, as far as the runtime's
- * stack traces show them. Each is a carriage return and its binary digits, as spaces and tabs.
+ * A handler awaits its branches in an order that each replay repeats, so a step that comes out of
+ * turn is `ASIDE`. An update that wraps all steps of the name in a span moves them all there, and
+ * is no swap.
  */
-function findBranch(): string {
-  const { prepareStackTrace, stackTraceLimit } = Error;
-  Error.stackTraceLimit = FRAMES_MAX;
-  Error.prepareStackTrace = (_, sites) => sites.flatMap((site) => site.getPromiseIndex?.() ?? []);
-  const { stack } = new Error("A stack trace");
-  Object.assign(Error, { prepareStackTrace, stackTraceLimit });
-  const positions: number[] = Array.isArray(stack) ? stack : [];
-  const digits = positions.map((position) => `\r${position.toString(2)}`).join("");
-  return digits.replaceAll("0", " ").replaceAll("1", "\t");
+function swapsSides(
+  twins: Twins,
+  { branch, mark, followsAwait }: { branch: string; mark: string; followsAwait: boolean },
+): boolean {
+  twins.hadMain ||= mark === MAIN;
+  twins.hasAsideTakenMain ||= branch === ASIDE && mark === MAIN;
+  if (branch === MAIN && mark === ASIDE) {
+    twins.mainTakingAside ??= followsAwait ? "awaited" : "cached";
+  }
+  if (twins.hasAsideTakenMain && twins.hasMain) return true;
+  if (twins.mainTakingAside === "cached") return twins.hadMain;
+  return twins.mainTakingAside === "awaited" && twins.count > 1;
 }
 
-function withMark(json: Uint8Array, branch: string): Uint8Array {
-  // The SDK writes `undefined` as no bytes, and could not read blanks alone.
-  if (json.length === 0 || branch === "") return json;
-  const bytes = new Uint8Array(json.length + branch.length);
-  bytes.set(json);
-  bytes.set(new TextEncoder().encode(branch), json.length);
-  return bytes;
-}
-
-function readMark(bytes: Uint8Array): string {
-  return new TextDecoder().decode(bytes.subarray(bytes.findLastIndex((it) => !BLANKS.has(it)) + 1));
+/** Returns a `run` that shows each run and each result of a step to its watch. */
+export function watched(run: RunStep, watch: Watch | undefined): RunStep {
+  if (watch === undefined) return run;
+  return function* <T>(name: string, action: (failures: number) => Promise<T>, serde: Serde<T>) {
+    const perform = async (failures: number) => watch.noteRun() ?? action(failures);
+    try {
+      return yield* run<T>(name, perform, watch.around(serde));
+    } catch (error) {
+      watch.noteRun();
+      throw error;
+    }
+  };
 }

@@ -4,6 +4,7 @@ import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
+import { watched } from "./branches.ts";
 import { type FanOutOptions, fanOut, type ItemResult, type Task } from "./fan-out.ts";
 import { Job, type JobSettings } from "./job.ts";
 import type { SelectedLimit } from "./limit.ts";
@@ -180,7 +181,7 @@ function createFeatures(
         action: sorting<Required<StepRun>, T>(context, wrapped, options),
         serde,
       };
-      const create = (run: RunStep) => plainStep(context, step, watch?.(run) ?? run);
+      const create = (run: RunStep) => plainStep(context, step, watched(run, watch));
       return scheduler.step<never>(limitedStep(context, scheduler, options, create), options);
     },
     async stoppable(body) {

@@ -9,6 +9,8 @@ import {
   type Context,
   type RestatePromise,
   RetryableError,
+  type Serde,
+  serde as serdes,
   TerminalError,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
@@ -18,7 +20,7 @@ import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
 import { callHook, noteStart } from "./on-error.ts";
 import { endJob, endsJobs, sendFailure } from "./on-failure.ts";
 import { Rounds } from "./rounds.ts";
-import { isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
+import { codecsOf, isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
 
 export interface JobSettings extends JobOptions {
   /** The name of the handler that runs `onFailure`. */
@@ -75,11 +77,15 @@ export class Job {
   /** Replaces the SDK's `run`. */
   run<T>(name: string, action: () => T | Promise<T>, options?: object): RestatePromise<T> {
     const isBounded = !Object.keys(options ?? {}).some((option) => /retry/i.test(option));
-    const once = () =>
+    const { serde = codecsOf(this.#context).defaultSerde }: { serde?: object } = options ?? {};
+    const watch = this.rounds.branches.watch(name, serde === serdes.json);
+    const once = async () =>
+      watch?.noteRun() ??
       this.around(name, action).catch(async (error: unknown) => {
         throw await this.#fail(error, name, isBounded);
       });
-    const promise = this.#context.run<T>(name, once, options ?? {});
+    const marks = watch && { serde: watch.around(serdes.json as Serde<T>) };
+    const promise = this.#context.run<T>(name, once, { ...options, ...marks });
     // If the SDK counts the attempts, no report has been final yet.
     if (this.settings.onError === undefined || !isBounded) return promise;
     return promise.map((value, failure) => {

@@ -15,6 +15,7 @@ import type {
   StreamPage,
 } from "#libraries/client/stream-types";
 import { streamCall, streamedStep } from "#libraries/client/streamed-step";
+import { watched } from "./branches.ts";
 import { printDuration, refuseUnknown } from "./checks.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
@@ -111,7 +112,8 @@ export function openStream<Message>(
       };
       const step = { context, stream, name, action: write };
       const draft = { keep: keep || undefined, reset };
-      const create = (run: RunStep) => streamedStep({ ...step, run }, draft);
+      const watch = scheduler.rounds?.branches.watch(name, true);
+      const create = (run: RunStep) => streamedStep({ ...step, run: watched(run, watch) }, draft);
       return scheduler.step<never>(limitedStep(context, scheduler, options, create), options);
     },
     append: (...messages) => tracked("append", messages),

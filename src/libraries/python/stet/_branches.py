@@ -13,11 +13,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._serde import TypedSerde
+from restate.serde import Serde
 
 #: A mark is a carriage return and the number's binary digits, as spaces and tabs.
 _MARK = re.compile(rb"\r([ \t]{32})")
 _MARK_BYTES = 33
+#: The SDK writes None as no bytes. Blanks alone are no JSON, so a mark follows this.
+_NO_RESULT = b"null\n"
 
 
 @dataclass
@@ -47,7 +49,8 @@ class Branches:
         if step in self.takers if step == owner else self._has_lost(owner, step):
             error = RuntimeError(
                 f'Steps "{name}" of two tasks have swapped their results, since they have awaited '
-                "timers, requests or the like, which end in any order. Move those awaits into steps"
+                "timers, requests or the like, which end in any order. Give each step a name of "
+                "its own, or move those awaits into steps"
             )
             self.fail(error)
             raise error
@@ -84,12 +87,12 @@ class Branch:
 current: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("stet branch", default=None)
 
 
-class StepSerde(TypedSerde[Any]):
-    """Writes and reads the result of the present step."""
+class MarkingSerde(Serde[Any]):
+    """Writes and reads the result of the present step, around a serde for JSON."""
 
-    def __init__(self, name: str) -> None:
-        super().__init__()
+    def __init__(self, name: str, json: Serde[Any]) -> None:
         self._name = name
+        self._json = json
         self._branch = current.get()
 
     def note(self, recorded: int | None = None) -> None:
@@ -98,12 +101,13 @@ class StepSerde(TypedSerde[Any]):
             branch.attempt.note(self._name, branch.number, recorded or branch.number)
 
     def serialize(self, obj: Any) -> bytes:
-        data, branch = super().serialize(obj), self._branch
-        if not (data and branch and branch.attempt.has_strayed and branch.attempt.count > 1):
+        data, branch = self._json.serialize(obj), self._branch
+        if not (branch and branch.attempt.has_strayed and branch.attempt.count > 1):
             return data
-        return data + f"\r{branch.number:032b}".encode().translate(bytes.maketrans(b"01", b" \t"))
+        mark = f"\r{branch.number:032b}".encode().translate(bytes.maketrans(b"01", b" \t"))
+        return (data or _NO_RESULT) + mark
 
     def deserialize(self, buf: bytes) -> Any:
         mark = _MARK.fullmatch(buf[-_MARK_BYTES:])
         self.note(int(mark[1].translate(bytes.maketrans(b" \t", b"01")), 2) if mark else None)
-        return super().deserialize(buf)
+        return self._json.deserialize(b"" if mark and buf.startswith(_NO_RESULT) else buf)

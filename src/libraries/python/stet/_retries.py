@@ -16,7 +16,7 @@ from restate import RunOptions, TerminalError
 from restate.exceptions import RetryableError
 
 from ._abort import Abort, InterruptedRunError, interruptible
-from ._branches import StepSerde
+from ._branches import MarkingSerde
 from ._causes import describe, with_causes
 from ._failures import failures_of, interval
 from ._json import encode, present
@@ -25,6 +25,7 @@ from ._permits import Permit, limit_error_of_record
 from ._provider_errors import Payer, ProviderFailureError, error_of_record, is_unbilled
 from ._rounds import Rounds
 from ._running_steps import attempt, run_as_step
+from ._serde import TypedSerde
 
 Perform = Callable[[], Awaitable[object]]
 #: Runs a function under a name, with the retries that its step has.
@@ -76,7 +77,7 @@ def run_step(
     failures: int = 0,
 ) -> Operation[Any]:
     """Writes one `run`. The SDK alone would let its action go on after a cancellation."""
-    abort, serde = Abort(), StepSerde(name)
+    abort, serde = Abort(), MarkingSerde(name, TypedSerde())
 
     async def run() -> object:
         serde.note()

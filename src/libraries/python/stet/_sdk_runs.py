@@ -1,33 +1,59 @@
-"""Gives the SDK's `run` and `run_typed` the threads, bounds and reports that steps have."""
+"""Gives the SDK's `run` and `run_typed` the threads, bounds, reports and marks that steps have."""
 
+import dataclasses
 import functools
 from collections.abc import Callable
 from typing import Any
 
 import restate
+from restate.serde import DefaultSerde
 
+from ._branches import MarkingSerde
 from ._failures import failures_of
 from ._retries import RetryOptions
+
+
+class _Marks(DefaultSerde[Any]):
+    """Stands in for the SDK's default serde until the SDK knows the type of the result."""
+
+    def __init__(self, name: str) -> None:
+        super().__init__()
+        self.name = name
+        self.serde: MarkingSerde | None = None
+
+    def replace(self, given: Any) -> Any:
+        """Another serde may not be JSON, so it stays as it is."""
+        return self if type(given) is DefaultSerde else given
+
+    def with_maybe_type(self, type_hint: Any = None) -> Any:
+        self.serde = MarkingSerde(self.name, DefaultSerde(type_hint))
+        return self.serde
 
 
 def run(context: restate.Context, name: str, action: Any, *args: Any, **options: Any) -> object:
     retries = [*args[1:3], options.get("max_attempts"), options.get("max_retry_duration")]
     sdk: Any = context
-    return _start(context, name, action, retries, lambda it: sdk.run(name, it, *args, **options))
+    marks = _Marks(name)
+    serde = marks.replace(args[0] if args else options.pop("serde", DefaultSerde()))
+    return _start(
+        context, marks, action, retries, lambda it: sdk.run(name, it, serde, *args[1:], **options)
+    )
 
 
 def run_typed(
     context: restate.Context, name: str, action: Any, /, *args: Any, **options: Any
 ) -> object:
     retries = [getattr(args[0], each) for each in RetryOptions.__annotations__ if args]
+    given, marks = args[0] if args else restate.RunOptions(), _Marks(name)
+    args = (dataclasses.replace(given, serde=marks.replace(given.serde)), *args[1:])
     return _start(
-        context, name, action, retries, lambda it: context.run_typed(name, it, *args, **options)
+        context, marks, action, retries, lambda it: context.run_typed(name, it, *args, **options)
     )
 
 
 def _start(
     context: restate.Context,
-    name: str,
+    marks: _Marks,
     action: Callable[..., object],
     retries: list[object],
     start: Callable[[Any], restate.RestateDurableFuture[Any]],
@@ -38,8 +64,10 @@ def _start(
     # The SDK reads the type of the result from the wrapped function.
     @functools.wraps(action, assigned=(), updated=())
     async def perform(*args: object, **options: object) -> object:
+        if marks.serde is not None:
+            marks.serde.note()
         function = functools.partial(action, *args, **options)
-        return await failures.call_in_run(name, function, has_own_retries)
+        return await failures.call_in_run(marks.name, function, has_own_retries)
 
     future = start(perform)
     # Only the SDK knows which of a run's own retries is the last, so the handler reports that.

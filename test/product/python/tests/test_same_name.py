@@ -1,0 +1,54 @@
+"""Tasks reach steps of one name after timers, and a replay has another order."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import pytest
+import restate
+import stet
+from stet.testing import Server
+
+from services import fail_once, play
+
+NAMES = ["ada", "bob"]
+WAYS: dict[str, Callable[[Any, Any, str], Awaitable[object]]] = {
+    "step": lambda ctx, action, name: ctx.step("charge", action, name),
+    "run": lambda ctx, action, name: ctx.run("charge", action, args=(name,)),
+    "run_typed": lambda ctx, action, name: ctx.run_typed("charge", action, name=name),
+    "options": lambda ctx, action, name: ctx.run_typed(
+        "charge", action, restate.RunOptions(max_attempts=3), name
+    ),
+}
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("has_result", [True, False])
+@pytest.mark.parametrize("way", WAYS)
+def test_each_task_runs_its_step_once(stet_server: Server, way: str, has_result: bool) -> None:
+    attempts: list[None] = []
+    charged: list[str] = []
+
+    async def action(name: str) -> str | None:
+        charged.append(name)
+        return name if has_result else None
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        attempts.append(None)
+        leader, first = "bob" if len(attempts) == 2 else "ada", asyncio.Event()
+
+        async def charge(name: str) -> object:
+            if name != leader:
+                await first.wait()
+            await asyncio.sleep(0.1)
+            receipt = await WAYS[way](ctx, action, name)
+            fail_once(ctx)
+            first.set()
+            return receipt
+
+        return await asyncio.gather(*map(charge, NAMES))
+
+    result = play(stet_server, script).result()
+
+    assert (charged, result) == (NAMES, NAMES if has_result else [None, None])
+    assert len(attempts) == 3
