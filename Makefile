@@ -332,6 +332,7 @@ agent-template: build .build/types test/product/agent/run.ts ### the agent of st
 web-apps: build .build/types test/product/web-apps/run.ts ### the shops in Next.js and FastAPI, in Chromium, through a kill and three deploys; needs Linux, Python 3.11
 
 python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff for all Python, mypy and pytest for library and templates; needs 3.11
+sdk-versions: setup $(PYTHON_TOOLS)/.stet-setup test/product/sdk-versions/run.ts ### the libraries with the oldest and the newest SDK that they accept; needs Python 3.11
 manifests: node_modules/.stet-setup test/product/manifests/run.ts ## Helm, Kubernetes and Compose read what is in deploy/; needs Go
 kubernetes: node_modules/.stet-setup test/product/kubernetes/run.ts ## chart and images on a Kubernetes and a Docker of its own; needs root
 ui: setup test/product/console/run.ts ## open every page of the console in Chromium, and take screenshots

@@ -20,6 +20,7 @@ import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
 import { callHook, noteStart } from "./on-error.ts";
 import { endJob, endsJobs, sendFailure } from "./on-failure.ts";
 import { Rounds } from "./rounds.ts";
+import { requireKnownSdk } from "./sdk-check.ts";
 import { codecsOf, isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
 
 export interface JobSettings extends JobOptions {
@@ -36,6 +37,7 @@ export class Job {
   #hasProgress = false;
 
   constructor(context: Context, settings: JobSettings = {}) {
+    requireKnownSdk();
     this.#context = context;
     this.rounds = new Rounds(context);
     this.settings = settings;

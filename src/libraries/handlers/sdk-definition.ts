@@ -10,7 +10,8 @@ import { metadataOfHandler, type ScopeRule, serviceMetadata } from "./metadata.t
 import { reportingRefusals } from "./on-error.ts";
 import { FAILURE_SUFFIX, type FailedJob, type FailureOption, inputOf } from "./on-failure.ts";
 import { ORDER } from "./rounds.ts";
-import { codecsOf, isMock, requireKnownSdk } from "./sdk-internals.ts";
+import { requireKnownSdk } from "./sdk-check.ts";
+import { codecsOf, isMock } from "./sdk-internals.ts";
 import { encodeResult } from "./steps.ts";
 
 export type Handler<TContext> = (context: TContext, input: never) => Promise<unknown>;

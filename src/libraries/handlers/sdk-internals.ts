@@ -11,7 +11,7 @@ import {
   TerminalError,
 } from "@restatedev/restate-sdk/fetch";
 
-/** The package declares the same as its peer. */
+/** The tests run with this version. `sdk-check.ts` tries any other when a process starts. */
 export const SDK_VERSION = "1.17.2";
 
 /** The handles of results in the SDK's core, as a tree of combinators. */
@@ -53,6 +53,8 @@ const CONTEXT_METHODS = [
   ...["do_progress", "is_completed", "notify_error", "sys_run", "sys_end"].map(
     (name) => `coreVm.${name}`,
   ),
+  "coreVm.sys_sleep",
+  "coreVm.sys_write_output_failure",
   "coreVm.propose_run_completion_failure",
   "coreVm.propose_run_completion_failure_transient",
   "isProcessing",
@@ -109,8 +111,8 @@ export interface Sdk {
   failAttempt(error: unknown): void;
 }
 
-/** Checks what can be checked before the first call, so that a process fails when it starts. */
-export function requireKnownSdk(): void {
+/** @throws TypeError if the SDK's promises lack a method that the loop calls */
+export function requirePromiseMethods(): void {
   const paths = PROMISE_METHODS.map((name) => [name]);
   requireMethods(RestatePromise.resolve(undefined), paths);
 }
@@ -242,7 +244,7 @@ function requireMethods(owner: object, paths: readonly (readonly string[])[]): v
   }
 }
 
-function unknownSdkError(problem: string): TypeError {
+export function unknownSdkError(problem: string): TypeError {
   return new TypeError(
     `stet-library does not know this version of @restatedev/restate-sdk: ${problem}. ` +
       `Install version ${SDK_VERSION}, or update stet-library`,

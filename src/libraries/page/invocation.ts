@@ -36,10 +36,14 @@ type Query = <T>(
 
 const STATES = { created: "pending", started: "running", completed: "succeeded" } as const;
 
+const EXPIRY =
+  "A result expires with its retention: see the options idempotencyRetention and workflowRetention, " +
+  "or the settings default-idempotency-retention and default-workflow-completion-retention";
+
 export function invocationOf<Output>(query: Query): Invocation<Output> {
   async function status({ signal }: WaitOptions = {}): Promise<InvocationStatus> {
     type Answer = { stage: keyof typeof STATES; error?: InvocationStatus["error"]; paused?: true };
-    const { stage, error, paused } = await query<Answer>("status", { signal });
+    const { stage, error, paused } = await query<Answer>("status", { signal }).catch(explainExpiry);
     if (error === undefined) return { state: STATES[stage], ...(paused && { paused }) };
     return { state: "failed", error: { code: error.code, message: error.message } };
   }
@@ -60,6 +64,12 @@ export function invocationOf<Output>(query: Query): Invocation<Output> {
       });
     },
   };
+}
+
+/** Stet keeps no trace of an expired call, and its own message has to stay that of Restate. */
+function explainExpiry(cause: unknown): never {
+  if (!isError(cause, 404, "invocation not found")) throw cause;
+  throw new StetError("not-found", `invocation not found. ${EXPIRY}`, { status: 404, cause });
 }
 
 /** The messages of the ingress are part of its protocol, so a client may compare their start. */

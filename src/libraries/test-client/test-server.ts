@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer, type Http2Session } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { createEndpointHandler, type Duration } from "@restatedev/restate-sdk";
+import { errorMessage } from "#base/error-message";
 import { printDuration, refuseUnknown } from "#libraries/handlers/checks";
 import { withoutReplayStops } from "#libraries/serve/replay-log";
 import type { TestRules } from "./rules.ts";
@@ -37,6 +38,11 @@ export interface TestServer extends AsyncDisposable {
   setRules(rules: TestRules): Promise<void>;
   /** Empties the server, and removes the test's rules. Its addresses and services stay. */
   reset(): Promise<void>;
+  /**
+   * Runs a scenario once, and again for each step of its handlers, which is interrupted. Each run
+   * has an empty server. If a run fails, the error names the step.
+   */
+  everyCrash(scenario: () => unknown): Promise<void>;
   /** Ends the server and the services. Until then, they keep this process alive. */
   stop(): Promise<void>;
 }
@@ -70,6 +76,7 @@ export async function startTestServer(options: TestServerOptions): Promise<TestS
     },
     setRules: (rules) => control(server, "rules", { rules }),
     reset: () => control(server, "reset", {}),
+    everyCrash: (scenario) => everyCrash(server, scenario),
     stop,
     [Symbol.asyncDispose]: stop,
   };
@@ -90,13 +97,32 @@ async function serve(options: EndpointOptions) {
   };
 }
 
+async function everyCrash(server: ServerProcess, scenario: () => unknown): Promise<void> {
+  await control(server, "reset", {});
+  await scenario();
+  const { steps = [] } = await send(server, "faults", {});
+  if (steps.length === 0) throw new Error("The scenario of everyCrash has run no handler");
+  for (const [interrupt, step] of steps.entries()) {
+    await control(server, "reset", {});
+    await control(server, "faults", { interrupt });
+    try {
+      await scenario();
+    } catch (cause) {
+      const place = `Interrupted at step ${interrupt}, which in the first run was: ${step}`;
+      throw new Error(`${place}\n${errorMessage(cause)}`, { cause });
+    }
+  }
+}
+
 async function control(server: ServerProcess, path: string, request: object): Promise<void> {
-  const body = JSON.stringify(request);
-  const response = await fetch(`${server.control}/${path}`, { method: "POST", body }).catch(
-    (cause: unknown) => {
-      throw new Error("The test server does not answer. Has it been stopped?", { cause });
-    },
-  );
-  const answer = (await response.json()) as { readonly message?: string };
+  await send(server, path, { method: "POST", body: JSON.stringify(request) });
+}
+
+async function send(server: ServerProcess, path: string, request: RequestInit) {
+  const response = await fetch(`${server.control}/${path}`, request).catch((cause: unknown) => {
+    throw new Error("The test server does not answer. Has it been stopped?", { cause });
+  });
+  const answer = (await response.json()) as { message?: string; steps?: readonly string[] };
   if (!response.ok) throw new Error(answer.message);
+  return answer;
 }

@@ -23,7 +23,12 @@ const failures: string[] = [];
 beforeAll(async () => {
   vi.spyOn(console, "warn").mockReturnValue();
   const logger = (...parts: unknown[]) => void failures.push(parts.slice(1).map(String).join());
-  server = await TestServer.start({ services: [service], logger });
+  const settings = {
+    STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms",
+    STET_DEFAULT_RETRY_POLICY__MAX_ATTEMPTS: "5",
+    STET_DEFAULT_RETRY_POLICY__ON_MAX_ATTEMPTS: "kill",
+  };
+  server = await TestServer.start({ services: [service], logger, settings });
 });
 afterAll(() => server.stop());
 
@@ -124,7 +129,8 @@ test("a pool whose steps of one name have met is refused", async () => {
   const call = play((context, attempt) => {
     const [started, met] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const charge = async (name: string) => {
-      if (name !== (attempt === 1 ? "bob" : "ada")) await Promise.race([started.promise, sleep(500)]);
+      if (name !== (attempt === 1 ? "bob" : "ada"))
+        await Promise.race([started.promise, sleep(500)]);
       await sleep(5);
       const step = context.step("charge", async () => {
         started.resolve();

@@ -9,12 +9,13 @@ import { ROOT } from "../../../deploy/packages/places.ts";
 import { runCommand } from "../../../deploy/packages/run-command.ts";
 import { readCodeBlocks } from "../examples/code-blocks.ts";
 
-const HELP = `Usage: node test/product/python/run.ts [--test-types]
+const HELP = `Usage: node test/product/python/run.ts [--test-types | --sdk FOLDER FILE...]
 
 Runs ruff over all Python code, and mypy --strict over the library, the examples of its manual and
 the Python templates. Then pytest runs the library's tests, and those of the projects that
 "stet new" creates outside the checkout. "make python" installs the tools first.
-With --test-types it only runs mypy over the library's tests.
+With --test-types it only runs mypy over the library's tests. With --sdk it only runs these files
+of them, with the SDK that is installed in FOLDER.
 
 Exit code: 0 when everything holds, 1 otherwise, 2 on wrong usage.
 `;
@@ -83,12 +84,18 @@ function checkTypes(name: string, ...folders: readonly string[]): Promise<void> 
   return check(`mypy, ${name}`, () => runCommand(tool("mypy"), words, options));
 }
 
-async function runTests(work: string): Promise<void> {
+async function runTests(work: string, sdk: string | undefined, files: string[]): Promise<void> {
   symlinkSync(join(ROOT, "src", "cli", "launcher.js"), join(work, "stet"));
   const PATH = [work, dirname(process.execPath), process.env["PATH"]].join(delimiter);
   // The command starts five times, so it shares the cache of the integration tests.
   process.env["NODE_COMPILE_CACHE"] = join(ROOT, "node_modules", ".cache", "compiled");
   const PYTHONPATH = [LIBRARY, MANUAL].join(delimiter);
+  if (sdk !== undefined) {
+    const chosen = ["-c", join(HERE, "pytest.ini"), "-k", "not declared_version"];
+    const words = [...PYTEST, ...chosen, ...files.map((file) => join(TESTS, file))];
+    const variables = { PATH, PYTHONPATH: sdk + delimiter + PYTHONPATH };
+    return check("another SDK", () => runCommand(tool("python"), words, { variables }));
+  }
   const library = [...PYTEST, "-c", join(HERE, "pytest.ini"), TESTS, MANUAL];
   const marked = (marker: string) => () =>
     runCommand(tool("python"), [...library, "-m", marker], { variables: { PATH, PYTHONPATH } });
@@ -113,8 +120,12 @@ async function runTests(work: string): Promise<void> {
 }
 
 async function main(): Promise<number> {
-  const options = { help: { type: "boolean" }, "test-types": { type: "boolean" } } as const;
-  const { values } = readFlags(() => parseArgs({ options }));
+  const options = {
+    help: { type: "boolean" },
+    "test-types": { type: "boolean" },
+    sdk: { type: "string" },
+  } as const;
+  const { values, positionals } = readFlags(() => parseArgs({ options, allowPositionals: true }));
   if (values.help === true) {
     print(HELP);
     return 0;
@@ -122,9 +133,9 @@ async function main(): Promise<number> {
   writeManual();
   if (values["test-types"] === true) await checkTypes("the library's tests", TESTS, MANUAL);
   else {
-    await checkSources();
+    if (values.sdk === undefined) await checkSources();
     const work = mkdtempSync(join(tmpdir(), "stet-python-"));
-    await runTests(work).finally(() => rmSync(work, { recursive: true }));
+    await runTests(work, values.sdk, positionals).finally(() => rmSync(work, { recursive: true }));
   }
   print(`${counts.passed} passed, ${counts.failed} failed`);
   return counts.failed === 0 ? 0 : 1;

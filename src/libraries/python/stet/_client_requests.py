@@ -21,6 +21,11 @@ _KINDS: Mapping[int, ErrorKind] = {401: "unauthorized", 403: "forbidden", 404: "
 RETRY_TOO_LATE = 412
 _UNDECIDED = (0, 408, RETRY_TOO_LATE)
 SIZE_ADVICE = "Send less, or store large data elsewhere and send its address"
+_EXPIRY = (
+    "A result expires with its retention: see the options idempotency_retention and "
+    "workflow_retention, or the settings default-idempotency-retention and "
+    "default-workflow-completion-retention"
+)
 
 
 class StetError(Exception):
@@ -45,7 +50,9 @@ class StetError(Exception):
             self.kind = "unreachable"
 
     def __str__(self) -> str:
-        return f"{self.status}: {self.message}" if self.status else self.message
+        text = f"{self.status}: {self.message}" if self.status else self.message
+        # Stet keeps no trace of an expired call, and its own message has to stay that of Restate.
+        return f"{text}. {_EXPIRY}" if text == "404: invocation not found" else text
 
 
 def _describe_text(status: int, body: bytes) -> str:

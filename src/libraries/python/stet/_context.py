@@ -32,6 +32,7 @@ from ._operation import Operation
 from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of
 from ._rounds import Rounds
 from ._scheduler import Scheduler
+from ._sdk_check import require_working_sdk
 from ._sdk_internals import is_mock
 from ._state import Condition, Field, State
 from ._steps import Action, StepOptions, limited_step, plain_step
@@ -387,6 +388,7 @@ def extend(context: restate.Context) -> object:
     if is_mock(context):
         return _Extension(Scheduler(context, None))
     if not hasattr(context, _EXTENSION):
+        require_working_sdk()
         rounds = Rounds(context, is_hosted=False)
         _tasks.family.set(rounds.loop.family)
         _branches.current.set(rounds.loop.root)

@@ -59,7 +59,7 @@ from ._rounds import ORDER, ORDER_METADATA
 from ._running_steps import time_limit_of
 from ._schedule import Schedule, schedule_metadata
 from ._schema import json_schema
-from ._sdk_internals import require_known_sdk
+from ._sdk_check import require_working_sdk
 from ._serde import PayloadSerde, checked_json
 from ._state import Field
 
@@ -150,7 +150,7 @@ class _Definition:
     def __init__(
         self, kind: Any, name: str, settings: Mapping[str, Any], options: Mapping[str, Any]
     ) -> None:
-        require_known_sdk()
+        require_working_sdk()
         self.name = name
         self._on_expiry = settings.get("on_expiry")
         self._options = options

@@ -20,14 +20,14 @@ from typing import Any, Literal, NamedTuple, Protocol
 import restate
 from restate import RestateDurableFuture
 
-#: The package declares the same as its dependency.
+#: The tests run with this version. `_sdk_check.py` tries any other when a process starts.
 SDK_VERSION = "1.5.5"
 
 _CONTEXT_METHODS = ("create_poll_or_cancel_coroutine", "take_and_send_output", "leave")
 _CORE_METHODS = (
     "do_progress is_completed is_replaying take_notification notify_input notify_input_closed "
     "notify_error sys_run sys_end propose_run_completion_failure propose_run_completion_transient "
-    "propose_run_completion_transient_with_delay_override"
+    "propose_run_completion_transient_with_delay_override sys_sleep sys_write_output_failure"
 )
 _CORE_CLASSES = (
     "SingleUnresolvedFuture FirstCompletedUnresolvedFuture AllCompletedUnresolvedFuture "
@@ -103,7 +103,7 @@ class Listener(Protocol):
 
 @functools.cache
 def require_known_sdk() -> SimpleNamespace:
-    """Checks what can be checked before the first call, so that a process fails when it starts."""
+    """Returns the SDK's private modules, if they have all members that the library uses."""
     modules = SimpleNamespace()
     for name, paths in _MODULE_MEMBERS.items():
         with contextlib.suppress(ImportError):
@@ -178,7 +178,7 @@ class Sdk:
         if isinstance(answer, vm.Suspended):
             raise self._modules.exceptions.SuspendedException
         if not isinstance(answer, Exception):
-            raise _unknown_sdk(f"its core answers {answer!r}")
+            raise unknown_sdk(f"its core answers {answer!r}")
         _logger.error("The attempt has failed: %s", answer)
         raise self.attempt_end() from answer
 
@@ -341,10 +341,10 @@ def _require_members(owner: object, paths: Iterable[str]) -> None:
         try:
             functools.reduce(getattr, path.split("."), owner)
         except AttributeError:
-            raise _unknown_sdk(f"it has no {path}") from None
+            raise unknown_sdk(f"it has no {path}") from None
 
 
-def _unknown_sdk(problem: str) -> TypeError:
+def unknown_sdk(problem: str) -> TypeError:
     return TypeError(
         f"stet-library does not know this version of restate-sdk: {problem}. "
         f"Install version {SDK_VERSION}, or update stet-library"

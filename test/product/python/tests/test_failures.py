@@ -23,7 +23,7 @@ from stet.testing import Call, Server, StetError
 from stet.testing._requests import request
 
 from failing import Scene, job, once, plain_job, scene, unannotated, unbounded, welcome
-from services import HOUR, WAIT, journal_of, last_failure, until
+from services import HOUR, WAIT, echo, journal_of, last_failure, until
 
 MESSAGE = "RuntimeError('no mail')\nCaused by: ConnectionError('refused')"
 
@@ -320,6 +320,14 @@ def test_a_test_gets_the_error_of_a_job_that_keeps_failing(
 
     scene.script = refuse
     assert MESSAGE in str(raised.value)
+
+
+def test_a_test_learns_that_a_result_has_expired(stet_server: Server) -> None:
+    call = stet_server.send(echo, "a")
+    stet_server.advance(timedelta(days=15))
+
+    with pytest.raises(stet.StetError, match=r"expires .* default-idempotency-retention"):
+        call.result()
 
 
 def test_the_client_tells_a_paused_call(stet_server: Server) -> None:

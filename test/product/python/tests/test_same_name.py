@@ -1,7 +1,10 @@
 """Tasks reach steps of one name after timers, and a replay has another order."""
 
 import asyncio
+import subprocess
+import sys
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -9,7 +12,7 @@ import restate
 import stet
 from stet.testing import Server
 
-from services import fail_once, play
+from services import WAIT, fail_once, play
 
 NAMES = ["ada", "bob"]
 WAYS: dict[str, Callable[[Any, Any, str], Awaitable[object]]] = {
@@ -52,3 +55,13 @@ def test_each_task_runs_its_step_once(stet_server: Server, way: str, has_result:
 
     assert (charged, result) == (NAMES, NAMES if has_result else [None, None])
     assert len(attempts) == 3
+
+
+@pytest.mark.parametrize("sentry", ["before", "after"])
+def test_a_swap_is_noticed_beside_the_task_factory_of_sentry(sentry: str) -> None:
+    # Sentry patches its whole process, so the app has one of its own.
+    program = [sys.executable, str(Path(__file__).with_name("traced_app.py")), sentry]
+
+    output = subprocess.check_output(program, text=True, timeout=2 * WAIT)
+
+    assert "['ada', 'bob'] in 3 attempts" in output

@@ -17,7 +17,7 @@ from restate.extensions import current_context
 from restate.handler import handler_from_callable
 from restate.server_context import ServerInvocationContext
 from restate.vm import VMWrapper
-from stet import _sdk_internals
+from stet import _sdk_check, _sdk_internals
 from stet.testing import Server
 from stet.testing._processes import running_server, serving
 
@@ -113,16 +113,51 @@ def test_the_declared_version_is_the_tested_one() -> None:
     project = tomllib.loads((Path(stet.__file__).parents[1] / "pyproject.toml").read_text())
     tested = importlib.metadata.version("restate-sdk")
 
-    assert f"restate-sdk=={tested}" in project["project"]["dependencies"]
+    assert f"restate-sdk>={tested},<2" in project["project"]["dependencies"]
     assert tested == _sdk_internals.SDK_VERSION
 
 
 def test_another_sdk_fails_the_definition_of_a_service(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(VMWrapper, "do_progress")
     _sdk_internals.require_known_sdk.cache_clear()
+    _sdk_check.require_working_sdk.cache_clear()
 
     with pytest.raises(TypeError, match=r"no vm.VMWrapper.do_progress. Install version 1\.5\.5"):
         stet.Service("Late")
+
+
+def test_a_later_sdk_that_behaves_is_accepted_in_silence(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    monkeypatch.setattr(importlib.metadata, "version", lambda _: "1.9.0")
+    _sdk_check.require_working_sdk.cache_clear()
+
+    async def define() -> str:
+        return stet.Service("Later").name
+
+    assert (asyncio.run(define()), caplog.text) == ("Later", "")
+
+
+@pytest.mark.parametrize(
+    ("member", "answer", "problem"),
+    [
+        ("do_progress", "done", "its core answers 'done'"),
+        ("is_completed", False, "does not read a journal"),
+        ("is_replaying", False, "does not report a replay"),
+        ("is_replaying", True, "does not announce a run"),
+        ("notify_error", None, "does not end a call"),
+        ("sys_run", 1, "fails with AttributeError"),
+    ],
+)
+def test_a_later_sdk_that_behaves_otherwise_fails_the_definition_of_a_service(
+    monkeypatch: pytest.MonkeyPatch, member: str, answer: object, problem: str
+) -> None:
+    monkeypatch.setattr(importlib.metadata, "version", lambda _: "1.9.0")
+    monkeypatch.setattr(VMWrapper, member, lambda *_, **__: answer)
+    _sdk_check.require_working_sdk.cache_clear()
+
+    with pytest.raises(TypeError, match=rf"{problem}.*Install version 1\.5\.5"):
+        stet.Service("Later")
 
 
 def test_another_context_fails_before_its_handler_runs() -> None:

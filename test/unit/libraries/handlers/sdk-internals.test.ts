@@ -1,4 +1,4 @@
-// The library uses private parts of the SDK, so it declares only the version that the tests run.
+// The library uses private parts of the SDK, so it names a version that the tests run.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import * as stet from "#libraries/handlers/index";
@@ -15,11 +15,11 @@ const contextWith = (headers: Record<string, string>) =>
     coreVm: {},
   }) as never;
 
-test("the package's peer is the version that is installed here", () => {
+test("the package takes later versions, and its messages name the one that is installed here", () => {
   const declared = read("deploy/packages/library/manifest.json").peerDependencies[SDK];
   const installed = read(`node_modules/${SDK}/package.json`).version;
 
-  expect([declared, installed]).toEqual([SDK_VERSION, SDK_VERSION]);
+  expect([declared, installed]).toEqual(["^1.17.1", SDK_VERSION]);
 });
 
 test("a context of another shape is refused, with the version to install", () => {

@@ -44,7 +44,13 @@ class Call(Generic[T]):
     def result(self) -> T:
         """Waits for the result. Raises a `StetError` if the handler has failed."""
         send = functools.partial(request, "GET", f"{self._client.ingress}/restate/attach/{self.id}")
-        return self._read(await_result(send, self._client.admin, f"id = '{self.id}'").content)
+        try:
+            return self._read(await_result(send, self._client.admin, f"id = '{self.id}'").content)
+        except StetError as error:
+            # Stet reports an unknown call as a handler's failure. The output tells the two apart.
+            if (error.status, error.message) == (404, "not found"):
+                request("GET", f"{self._client.ingress}/restate/output/{self.id}")
+            raise
 
     def cancel(self) -> None:
         request("PATCH", f"{self._client.admin}/invocations/{self.id}/cancel")
