@@ -23,7 +23,9 @@ import {
 } from "./sdk-internals.ts";
 
 const TIMEOUT_MS = 30_000;
-const STACK = "the end of the check";
+/** Other events, such as the end of the input, may come before the end of a run. */
+const EVENTS_MAX = 5;
+const END = "the end of the check";
 /** This is a journal, as the protocol's messages: a call without input, whose run "a" gave 7. */
 const JOURNAL = [
   "0000000000000008 0a01611201611803",
@@ -69,14 +71,14 @@ export async function checkSdk(): Promise<void> {
       await script(context, takeOver(context, probe), probe);
     };
     const stop = (error: unknown) => {
-      if (errorMessage(error) !== STACK) reject(error);
+      if (errorMessage(error) !== END) reject(error);
       throw error;
     };
     request("/invoke/Check/run", (context) => run(context).catch(stop))
       .then((response) => response.text())
       .then(resolve, reject);
     try {
-      probe.expect((await promise).includes(`${STACK}!`), "end a call");
+      probe.expect((await promise).includes(`${END}!`), "end a call");
     } catch (error) {
       const message = errorMessage(error);
       throw message.startsWith("stet-library") ? error : unknownSdkError(message);
@@ -88,7 +90,7 @@ export async function checkSdk(): Promise<void> {
 
 function request(path: string, run: (context: restate.Context) => Promise<void>) {
   const asTerminalError = (error: unknown) =>
-    error instanceof RangeError ? new restate.TerminalError(STACK) : undefined;
+    error instanceof RangeError ? new restate.TerminalError(END) : undefined;
   const service = restate.service({
     name: "Check",
     handlers: { run },
@@ -143,7 +145,7 @@ class Probe implements SdkListener {
 async function runSteps(context: restate.Context, sdk: Sdk, probe: Probe): Promise<void> {
   const { defaultSerde, journalValueCodec } = codecsOf(context);
   probe.expect(defaultSerde === restate.serde.json && !!journalValueCodec, "keep its codecs");
-  probe.expect(isTerminal(context, new RangeError(STACK)), "keep asTerminalError");
+  probe.expect(isTerminal(context, new RangeError(END)), "keep asTerminalError");
   probe.expect(sdk.isReplaying(), "report a replay");
   const old = probe.watch(context.run("a", () => 0));
   const progress = sdk.progress([old.future], new Set());
@@ -159,7 +161,7 @@ async function runSteps(context: restate.Context, sdk: Sdk, probe: Probe): Promi
     probe.expect(sdk.progress([future], due) === "waiting" && due.has(handle), "ask for a run");
     probe.expect(probe.announced.has(handle) && !sdk.isReplaying(), "announce a run");
     sdk.startRun(handle);
-    await sdk.nextEvent();
+    for (let left = EVENTS_MAX; left > 0 && !probe.ends.has(handle); left--) await sdk.nextEvent();
     const retry = probe.ends.get(handle);
     const message = "maxRetryAttempts" in options ? undefined : "failed";
     probe.expect(probe.ends.has(handle) && retry?.message === message, "report a failed run");
@@ -174,7 +176,7 @@ async function runSteps(context: restate.Context, sdk: Sdk, probe: Probe): Promi
   probe.expect(probe.lastUse.isOneWay === true, "name its writes");
   await sdk.flush();
   failByError(context, ({ message }) => `${message}!`);
-  throw new restate.TerminalError(STACK);
+  throw new restate.TerminalError(END);
 }
 
 /** A refused write must leave the attempt open, so that the loop can end it with its own error. */
@@ -184,6 +186,6 @@ async function failAttempt(context: restate.Context, sdk: Sdk, probe: Probe): Pr
   const event = sdk.nextEvent();
   sdk.wake();
   await event;
-  sdk.failAttempt(new Error(`${STACK}!`));
+  sdk.failAttempt(new Error(`${END}!`));
   await new Promise(() => undefined);
 }

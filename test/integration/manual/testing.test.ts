@@ -1,12 +1,13 @@
 // The blocks of docs/testing.md make up one test file, which runs in a project without the server.
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { Postgres } from "#fixtures/postgres";
+import server from "../../../package.json" with { type: "json" };
 import { readBlocksOf } from "../../product/examples/code-blocks.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
@@ -35,8 +36,10 @@ test("the tests of docs/testing.md pass as they are printed", async () => {
   await postgres.query("CREATE TABLE invoices (id integer, paid boolean)");
   const cwd = mkdtempSync(join(tmpdir(), "stet-testing-"));
   onTestFinished(() => rmSync(cwd, { recursive: true }));
-  mkdirSync(join(cwd, "node_modules"));
-  cpSync(join(ROOT, ".build/library"), join(cwd, "node_modules/stet-library"), { recursive: true });
+  const library = join(cwd, "node_modules/stet-library");
+  mkdirSync(library, { recursive: true });
+  const archive = join(ROOT, `.build/library/stet-library-${server.version}.tgz`);
+  await promisify(execFile)("tar", ["-xf", archive, "-C", library, "--strip-components=1"]);
   for (const name of ["@restatedev", "pg", "vitest"]) {
     symlinkSync(join(ROOT, "node_modules", name), join(cwd, "node_modules", name));
   }
