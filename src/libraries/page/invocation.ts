@@ -37,8 +37,9 @@ type Query = <T>(
 const STATES = { created: "pending", started: "running", completed: "succeeded" } as const;
 
 const EXPIRY =
-  "A result expires with its retention: see the options idempotencyRetention and workflowRetention, " +
-  "or the settings default-idempotency-retention and default-workflow-completion-retention";
+  "A result expires with its retention: see the options idempotencyRetention and " +
+  "workflowRetention, or the settings default-idempotency-retention and " +
+  "default-workflow-completion-retention";
 
 export function invocationOf<Output>(query: Query): Invocation<Output> {
   async function status({ signal }: WaitOptions = {}): Promise<InvocationStatus> {

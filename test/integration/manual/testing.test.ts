@@ -27,7 +27,8 @@ test("a scenario without a handler is refused", () =>
 test("an expired result says so", async () => {
   const sent = await connect().service("Trial").send.start("ada");
   await server.advance({ days: 16 });
-  await expect(connect().invocation(sent).attach()).rejects.toThrow(/expires .* default-idempotency-retention/);
+  const result = connect().invocation(sent).attach();
+  await expect(result).rejects.toThrow(/expires .* default-idempotency-retention/);
 });`;
 
 test("the tests of docs/testing.md pass as they are printed", async () => {
