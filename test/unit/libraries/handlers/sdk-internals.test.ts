@@ -15,7 +15,7 @@ const contextWith = (headers: Record<string, string>) =>
     coreVm: {},
   }) as never;
 
-test("the package takes later versions, and its messages name the one that is installed here", () => {
+test("the package takes later versions, and recommends the one that is installed here", () => {
   const declared = read("deploy/packages/library/manifest.json").peerDependencies[SDK];
   const installed = read(`node_modules/${SDK}/package.json`).version;
 
