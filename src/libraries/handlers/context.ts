@@ -5,6 +5,7 @@ import type { Budget } from "#libraries/client/budget";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import { RETRY_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
+import { watched } from "./branches.ts";
 import { type FanOutOptions, fanOut, type ItemResult, type Task } from "./fan-out.ts";
 import { Job, type JobSettings } from "./job.ts";
 import type { SelectedLimit } from "./limit.ts";
@@ -183,7 +184,7 @@ function createFeatures(
         action: sorting<Required<StepRun>, T>(context, wrapped, options),
         serde,
       };
-      const create = (run: RunStep) => plainStep(context, step, watch?.(run) ?? run);
+      const create = (run: RunStep) => plainStep(context, step, watched(run, watch));
       return scheduler.step<never>(
         limitedStep(context, scheduler, options, create, "serde"),
         options,

@@ -33,6 +33,7 @@ from ._options import names_options, options_of, refuse_unknown
 from ._permits import LIMITS, BudgetStatus, lowest_budget, path_of
 from ._rounds import Rounds
 from ._scheduler import Scheduler
+from ._sdk_check import require_working_sdk
 from ._sdk_internals import is_mock
 from ._state import Condition, Field, State
 from ._steps import Action, StepOptions, limited_step, plain_step
@@ -400,6 +401,7 @@ def extend(context: restate.Context) -> object:
     if is_mock(context):
         return _Extension(Scheduler(context, None))
     if not hasattr(context, _EXTENSION):
+        require_working_sdk()
         rounds = Rounds(context, is_hosted=False)
         _tasks.family.set(rounds.loop.family)
         _branches.current.set(rounds.loop.root)
