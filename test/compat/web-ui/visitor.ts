@@ -23,12 +23,8 @@ const LOADING = /^(?:Loading|Hang tight)/;
 const TURN_MS = 45_000;
 /** Of the first page, with megabytes of scripts, on a machine with other work. */
 const LOAD_MS = 180_000;
+/** Animations would take most of the processor time. */
 const LOOK = { viewport: { width: 1_600, height: 1_200 }, reducedMotion: "reduce" } as const;
-/** Without a graphics card, endless animations and blurs would take a whole core. */
-const STILL = `*, ::before, ::after {
-  animation: none !important; transition: none !important;
-  filter: none !important; backdrop-filter: none !important;
-}`;
 const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   [/\b(?:inv|dp|vq|sign|prom)_1\w+/g, "$ID"],
   [/\$ID…\w+/g, "$ID"],
@@ -68,7 +64,6 @@ export class Visitor {
     page.setDefaultTimeout(LOAD_MS);
     const visitor = new Visitor(page);
     await page.goto(`${origin}/ui/`);
-    await page.addStyleTag({ content: STILL });
     await visitor.#read([], FIRST_QUIET_MS);
     return visitor;
   }
