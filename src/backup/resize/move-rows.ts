@@ -2,6 +2,7 @@
 
 import { assertPresent } from "#base/assert";
 import { decode, encode } from "#base/wire-codec";
+import { placementNameOf } from "#core/model/flow/limit-scopes";
 import { partitionKeyOf, type ResponseSink, scopePartitionKey } from "#core/model/index";
 import {
   limitWaiterCodec,
@@ -91,7 +92,7 @@ function byKey({ key }: KeyValueRow): bigint {
  */
 function byLimit({ key }: KeyValueRow): bigint {
   const [name = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");
-  return scopePartitionKey(name);
+  return scopePartitionKey(placementNameOf(name));
 }
 
 function byTimer({ key }: KeyValueRow): bigint {

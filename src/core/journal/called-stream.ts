@@ -31,6 +31,7 @@ export function qualifyStreamName(
   scope: string | null,
   rule: string | undefined,
 ): string {
-  if (scope === null || rule === undefined || name.startsWith(`@${scope}/`)) return name;
+  if (scope === null || rule === undefined || rule === "shared") return name;
+  if (name.startsWith(`@${scope}/`)) return name;
   return name.startsWith("@") && !rule.includes("confined") ? name : `@${scope}/${name}`;
 }

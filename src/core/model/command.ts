@@ -166,6 +166,8 @@ export type JournalCommand =
   | {
       readonly kind: "send-signal";
       readonly targetId: InvocationId;
+      /** The target must belong to this tenant; see `owningTenantOf`. Needs `tenant-calls`. */
+      readonly tenant?: string | undefined;
       readonly signal: SignalId;
       /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
       readonly rerunTag?: number | undefined;
@@ -174,11 +176,13 @@ export type JournalCommand =
   | {
       readonly kind: "attach-invocation";
       readonly targetId: InvocationId;
+      readonly tenant?: string | undefined;
       readonly completionId: number;
     }
   | {
       readonly kind: "get-invocation-output";
       readonly targetId: InvocationId;
+      readonly tenant?: string | undefined;
       readonly completionId: number;
     }
   | {

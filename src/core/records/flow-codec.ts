@@ -98,4 +98,6 @@ export const callFlowCodec = message<CallFlow>({
   isScopeFirst: optional(9, bool),
   refusable: optional(10, stringEnum("on-arrival", "never")),
   user: optional(11, string),
+  tenant: optional(12, string),
+  scopeLevel: optional(13, string),
 });

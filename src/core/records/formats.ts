@@ -205,6 +205,11 @@ const FIRST_FORMATS = {
   "own-failures": 8,
   /** Flow control holds a mounted app to its bound, and a call that a client waits for can pass. */
   "app-bounds": 8,
+  /**
+   * A call that is made with a tenant's token stores that tenant, and stays in it. In the paths of
+   * limits, no scope counts as a limit of its name, and no value as the hash of another.
+   */
+  "tenant-calls": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

@@ -42,6 +42,7 @@ const memberCodec = message<GroupMember>({
   sender: optional(6, string),
   isSequel: optional(7, bool),
   isOfKey: optional(8, bool),
+  isOfTenant: optional(9, bool),
 });
 
 const windowCodec = message<GroupWindow>({

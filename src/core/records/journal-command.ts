@@ -54,6 +54,11 @@ const permitRequestCodec = union<PermitRequest>({
 });
 
 const completionId = field(15, uint);
+const attachFields = {
+  targetId: field(1, invocationIdCodec),
+  tenant: optional(2, string),
+  completionId,
+};
 
 export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>({
   "record-only": variant(1, {}),
@@ -89,9 +94,10 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
     signal: field(2, signalIdCodec),
     result: field(3, notificationResultCodec),
     rerunTag: optional(4, uint),
+    tenant: optional(5, string),
   }),
-  "attach-invocation": variant(15, { targetId: field(1, invocationIdCodec), completionId }),
-  "get-invocation-output": variant(16, { targetId: field(1, invocationIdCodec), completionId }),
+  "attach-invocation": variant(15, attachFields),
+  "get-invocation-output": variant(16, attachFields),
   permit: variant(17, {
     request: field(1, permitRequestCodec),
     calleeId: field(2, invocationIdCodec),

@@ -337,12 +337,14 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     signal: field(2, signalIdCodec),
     result: field(3, notificationResultCodec),
     rerunTag: optional(4, uint),
+    tenant: optional(5, string),
   }),
   kill: variant(4, { targetId: field(1, invocationIdCodec) }),
   attach: variant(5, {
     targetId: field(1, invocationIdCodec),
     sink: field(2, invocationSinkCodec),
     blocking: field(3, bool),
+    tenant: optional(4, string),
   }),
   "answer-page": variant(7, {
     targetId: field(1, invocationIdCodec),

@@ -48,6 +48,8 @@ export type OutboxMessage =
   | {
       readonly kind: "signal";
       readonly targetId: InvocationId;
+      /** The target must belong to this tenant; see `owningTenantOf`. Needs `tenant-calls`. */
+      readonly tenant?: string | undefined;
       readonly signal: SignalId;
       /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
       readonly rerunTag?: number | undefined;
@@ -57,6 +59,7 @@ export type OutboxMessage =
   | {
       readonly kind: "attach";
       readonly targetId: InvocationId;
+      readonly tenant?: string | undefined;
       readonly sink: InvocationSink;
       /** If false, the target responds immediately, with void if it has not completed. */
       readonly blocking: boolean;

@@ -75,7 +75,13 @@ export interface ToolOption {
 }
 
 /** Says whether calls need a scope, and what their handlers reach. See the manual on tenants. */
-export type ScopeRule = "confined" | "required" | "inherit, required" | "inherit" | "none";
+export type ScopeRule =
+  | "confined"
+  | "required"
+  | "inherit, required"
+  | "inherit"
+  | "shared"
+  | "none";
 
 /** The options that only a whole service has. */
 export interface ServiceSettings {

@@ -9,7 +9,7 @@ import {
   type InvocationTarget,
   type Retention,
 } from "#core/model/index";
-import { type ParsedCallFlow, readCallFlowControl } from "./call-flow.ts";
+import { findScopeLevel, type ParsedCallFlow, readCallFlowControl } from "./call-flow.ts";
 import { type CallGroupInputs, withCallGroup } from "./call-group.ts";
 import {
   type CallIdDependencies,
@@ -107,10 +107,20 @@ function readFlow(entry: HandlerEntry, call: IncomingCall): ParsedCallFlow | und
     payload,
     sentJson,
   });
-  const found = declared && withCallGroup(declared, entry, call);
+  const found = withTenant(declared && withCallGroup(declared, entry, call), entry, call);
   const { refusable } = CALL_ENTRY_POINTS[call.wayIn];
   if (refusable === "until-start" || !entry.allowsWaits()) return found;
   // Record until when a limit may refuse the call (`refusable`), even if the handler declares no
   // flow control, since a rule may still limit the call's scope.
   return { flow: { cost: [], ...found?.flow, refusable }, problem: found?.problem };
+}
+
+function withTenant(
+  found: ParsedCallFlow | undefined,
+  entry: HandlerEntry,
+  { target, tenant }: IncomingCall,
+): ParsedCallFlow | undefined {
+  const scopeLevel = findScopeLevel(entry, target.scope);
+  if (tenant === undefined && scopeLevel === undefined) return found;
+  return { flow: { cost: [], ...found?.flow, tenant, scopeLevel }, problem: found?.problem };
 }

@@ -11,13 +11,14 @@ import {
   type TemplateField,
   type TemplateInput,
   type UnreadableField,
+  valueAsLimitComponent,
 } from "#core/model/flow/call-template";
 import {
   type CostAmountsTemplate,
   type HandlerFlow,
   parsePriority,
 } from "#core/model/flow/flow-metadata";
-import { MISSING_LIMIT_PART } from "#core/model/flow/limit-scopes";
+import { MISSING_LIMIT_PART, separateScopeLevel } from "#core/model/flow/limit-scopes";
 import {
   type CallFlow,
   type CostAmounts,
@@ -43,6 +44,10 @@ export interface HandlerFlowContext {
    * its scope's limit before other limits.
    */
   allowsWaits(): boolean;
+  /** Whether the cluster has enabled the data format feature `tenant-calls`. */
+  allowsTenants(): boolean;
+  /** The names of the limits that registered services use. */
+  readonly limitNames?: ReadonlySet<string> | undefined;
   readonly reportUnreadable: TemplateFailureReporter;
 }
 
@@ -75,7 +80,7 @@ export function readCallFlowControl(
   const hasBoth = call.scope !== undefined && declared?.limit !== undefined;
   const flow: CallFlow = {
     ...(hasBoth && !source.allowsWaits() && { isScopeFirst: true }),
-    limit: declared?.limit && readLimit(declared.limit, call, source.reportUnreadable),
+    limit: declared?.limit && readLimit(declared.limit, call, source),
     cost: units,
     priority: declared?.priority ?? (requested.ok ? requested.value : undefined),
   };
@@ -84,18 +89,35 @@ export function readCallFlowControl(
   return { flow, problem };
 }
 
+/** Returns the level of a scope that has the name of a limit, and undefined for any other. */
+export function findScopeLevel(
+  source: HandlerFlowContext,
+  scope: string | undefined,
+): string | undefined {
+  const isTaken = scope !== undefined && source.limitNames?.has(scope) && source.allowsTenants();
+  return isTaken ? separateScopeLevel(scope) : undefined;
+}
+
 function readLimit(
   parts: readonly CallTemplate[],
   call: TemplateInput,
-  report: TemplateFailureReporter,
+  source: HandlerFlowContext,
 ): string {
+  const report = source.reportUnreadable;
   const fill = (part: CallTemplate[number]): string => {
     const value = typeof part === "string" ? part : readTemplateField(part, call, "never");
     if (typeof value === "string") return value;
     report("limit", `${value.problem}, so such calls count under "${MISSING_LIMIT_PART}"`);
     return MISSING_LIMIT_PART;
   };
-  return parts.map((part) => asLimitComponent(part.map(fill).join(""))).join("/");
+  const toComponent = (part: CallTemplate, depth: number): string => {
+    const text = part.map(fill).join("");
+    const isChosen = part.some((each) => typeof each !== "string" && each.kind !== "scope");
+    if (isChosen && source.allowsTenants()) return valueAsLimitComponent(text);
+    const isScope = depth === 0 && part.length === 1 && typeof part[0] !== "string";
+    return (isScope ? findScopeLevel(source, text) : undefined) ?? asLimitComponent(text);
+  };
+  return parts.map(toComponent).join("/");
 }
 
 function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: TemplateInput) {

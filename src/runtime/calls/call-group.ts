@@ -33,6 +33,8 @@ export type CallGroupInputs = Pick<
     readonly tokenLimits?: TokenRestrictions | undefined;
     /** Identifies the end user for whom the call is made. */
     readonly user?: string | undefined;
+    /** The scope to which the call is confined; see `CallFlow.tenant`. */
+    readonly tenant?: string | undefined;
   };
 
 /**
@@ -48,10 +50,13 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  */
 export function withCallGroup(
   found: ParsedCallFlow,
-  source: Pick<HandlerFlowContext, "flow" | "reportUnreadable" | "allowsWaits">,
-  { target, limitKey, headers, payload, sentJson, tokenLimits, user: caller }: CallGroupInputs,
+  source: Pick<HandlerFlowContext, "flow" | "reportUnreadable" | "allowsWaits"> & {
+    readonly resolved?: { readonly isShared?: boolean | undefined };
+  },
+  call: CallGroupInputs,
 ): ParsedCallFlow {
   if (source.flow?.group === undefined) return found;
+  const { target, limitKey, headers, payload, sentJson, tokenLimits, user: caller, tenant } = call;
   const { policy, name } = source.flow.group;
   const isBatch = policy.mode === "batch";
   const items = isBatch ? lengthOf(payload) : undefined;
@@ -79,7 +84,12 @@ export function withCallGroup(
   // The user's next call may come from a handler, which has no token. So `user` includes the keys.
   const user = isOfUser ? caller + (keys ? groupIdOf({ ...target, key }, keys) : "") : undefined;
   const owner = user ?? (isBatch ? undefined : keys);
-  const owners = owner === undefined ? [] : [owner];
+  // Outside its scope, a tenant's call is grouped only with that tenant's, for the same reason.
+  const isOutside = Boolean(tenant) && target.scope === undefined && !source.resolved?.isShared;
+  const owners = [
+    ...(owner === undefined ? [] : [owner]),
+    ...(isOutside && policy.mode !== "refuse" ? [`@${tenant}`] : []),
+  ];
   const flow = user === undefined ? found.flow : { ...found.flow, user };
   const input = { key: target.key, scope: target.scope, headers, payload, sentJson };
   const fields = name && readName(name, input, source.reportUnreadable);

@@ -115,6 +115,8 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     flow: resolved.flow,
     allowsFlow: view.allowsFlow ?? (() => true),
     allowsWaits: view.allowsWaits ?? (() => true),
+    allowsTenants: view.allowsTenants ?? (() => true),
+    limitNames: view.limitNames?.().all,
     reportUnreadable: templateFailureReporter(view, resolved),
     plainTarget: {
       serviceType: resolved.serviceType,

@@ -15,7 +15,17 @@ import { scopeRuleOf } from "#runtime/schema/scope-rule";
 
 /** The error message for a handler that is confined to its own scope but names another. */
 export const SCOPE_CONFINED_MESSAGE =
-  "the service is confined to the scope of its call (stet.scope)";
+  "the service is confined to the scope of its call (by stet.scope, or by the caller's token)";
+
+/** Whether a handler reaches only the streams, lists, links and budgets of `ownScopeOf`. */
+export function isConfined(caller: CallingHandler | undefined): boolean {
+  return caller?.tenant !== undefined || caller?.scopeRule?.isConfined === true;
+}
+
+/** Returns the scope of a handler's call, or else that of the tenant for which it runs. */
+export function ownScopeOf(caller: CallingHandler | undefined): string | undefined {
+  return caller?.target.scope ?? (caller?.tenant || undefined);
+}
 
 /**
  * Returns true if the handler is confined to its own scope, and its command names another scope.
@@ -25,8 +35,8 @@ export function violatesScopeConfinement(
   caller: CallingHandler | undefined,
   ...named: unknown[]
 ): boolean {
-  if (!caller?.scopeRule?.isConfined) return false;
-  return named.some((scope) => scope !== undefined && scope !== (caller.target.scope ?? ""));
+  if (!isConfined(caller)) return false;
+  return named.some((scope) => scope !== undefined && scope !== (ownScopeOf(caller) ?? ""));
 }
 
 /** Returns a stream's name without the prefix `@scope/`. The prefix of any other scope is kept. */
@@ -45,10 +55,9 @@ export function streamAddressOfCall(
   { key, scope: named }: CallRequest,
   caller: CallingHandler | undefined,
 ): StreamAddress | string {
-  const own = caller?.scopeRule && caller.target.scope;
+  const own = caller?.scopeRule || isConfined(caller) ? ownScopeOf(caller) : undefined;
   if (violatesScopeConfinement(caller, named || undefined)) return SCOPE_CONFINED_MESSAGE;
-  if (caller?.scopeRule?.isConfined)
-    return checked({ scope: own, name: stripStreamScopePrefix(key, own) });
+  if (isConfined(caller)) return checked({ scope: own, name: stripStreamScopePrefix(key, own) });
   const address = parseStreamAddress(key);
   if (typeof address === "string") return address;
   if (named && (address.scope ?? named) !== named) {

@@ -106,6 +106,8 @@ export interface AttemptInput {
   readonly group?: Pick<CallGroup, "mode" | "parts"> | undefined;
   /** The end user whose groups the invocation joins. */
   readonly user?: string | undefined;
+  /** The scope to which a token confines the invocation. */
+  readonly tenant?: string | undefined;
   /**
    * The random seed of the journal that the invocation continues. If undefined, the seed is derived
    * from the invocation's id and creation time.

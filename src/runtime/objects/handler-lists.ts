@@ -5,7 +5,7 @@ import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
-import { SCOPE_CONFINED_MESSAGE } from "#runtime/calls/inherited-scope";
+import { isConfined, ownScopeOf, SCOPE_CONFINED_MESSAGE } from "#runtime/calls/inherited-scope";
 import type { BuiltInCallParser, BuiltInCallResult } from "#runtime/invoker/index";
 import type { ListedScopes, ObjectLister } from "./object-lists.ts";
 import { parseListQueryJson } from "./read-query.ts";
@@ -49,9 +49,9 @@ async function answer(
   if (request.scope && named.scope !== request.scope) {
     throw invalid('"scope" differs from the scope of the call');
   }
-  const range = rangeOf(named, caller?.target.scope);
-  const isOwn = range !== "all-scopes" && range.scope === caller?.target.scope;
-  if (!isOwn && caller?.scopeRule?.isConfined) {
+  const range = rangeOf(named, ownScopeOf(caller));
+  const isOwn = range !== "all-scopes" && range.scope === ownScopeOf(caller);
+  if (!isOwn && isConfined(caller)) {
     throw invalid(`${OBJECTS_SERVICE}/list: ${SCOPE_CONFINED_MESSAGE}`);
   }
   const value = encodeJson(await lists.list(service, range, query));

@@ -101,6 +101,8 @@ export type PartitionRequest =
        * help determine the call group of the restarted invocation.
        */
       readonly tokenLimits?: { readonly keys: readonly string[] } | undefined;
+      /** The caller's token is limited to some scopes. `restrictClient` sets this too. */
+      readonly isOfTenant?: boolean | undefined;
     }
   | { readonly kind: "purge-invocation"; readonly invocationId: InvocationId }
   | { readonly kind: "purge-journal"; readonly invocationId: InvocationId }

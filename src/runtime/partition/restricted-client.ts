@@ -2,6 +2,7 @@ import { ServerError } from "#core/errors/index";
 import {
   allowedKeyPatterns,
   describeRestrictionRefusal,
+  isLimitedToScopes,
   isWithinRestrictions,
   type RestrictedTarget,
   type TokenRestrictions,
@@ -43,7 +44,11 @@ export function restrictClient(
       if (request.kind !== "restart-invocation")
         return client.request(id, asRestricted(request), caller);
       const keys = allowedKeyPatterns(limits, owner);
-      return client.request(id, keys ? { ...request, tokenLimits: { keys } } : request, caller);
+      const ofToken = {
+        ...(keys && { tokenLimits: { keys } }),
+        ...(isLimitedToScopes(limits, owner) && { isOfTenant: true }),
+      };
+      return client.request(id, { ...request, ...ofToken }, caller);
     },
     async requestByPartitionKey(partitionKey, request, caller): Promise<PartitionReply> {
       const named = belongingsOf(request, limits);

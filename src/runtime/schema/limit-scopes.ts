@@ -7,7 +7,7 @@ import { templateToGlob } from "./limit-rules.ts";
 import type { StoredService } from "./schema-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { handlerFlowOf } from "./service-flow.ts";
-import type { AppBound } from "./types.ts";
+import type { AppBound, LimitNames } from "./types.ts";
 
 /** One place where a service names a limit. */
 interface NamedLimit {
@@ -45,6 +45,17 @@ export function findLimitScopes(
     (name) => !name.includes("*") && !others.some((pattern) => matchesWildcard(pattern, name)),
   );
   return { shared: firstParts(named), scoped };
+}
+
+/** A name that only `stet.rules` has may be a tenant's, unless it has a level for each scope. */
+export function findLimitNames(
+  services: readonly StoredService[],
+  bounds: readonly AppBound[],
+): LimitNames {
+  const { scoped } = findLimitScopes(services, bounds);
+  const named = services.flatMap(ofHandlers).map(({ first }) => first);
+  const all = new Set([...scoped, ...named, ...bounds.map(({ pattern }) => pattern)]);
+  return { all, scoped: new Set(scoped) };
 }
 
 function ofHandlers(service: StoredService): readonly NamedLimit[] {

@@ -10,7 +10,7 @@ import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { ORDER_METADATA } from "#core/model/library-order";
 import { capSettingAtMaximum, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
-import { declaredScopeRule } from "./scope-rule.ts";
+import { declaredScopeRule, isDeclaredShared } from "./scope-rule.ts";
 import { handlerFlowOf } from "./service-flow.ts";
 import type {
   HandlerOptions,
@@ -47,6 +47,7 @@ export function resolveHandler(
     output: outputRuleOf(handler.output),
     flow: handlerFlowOf(service, handler),
     scopeRule: declaredScopeRule(service),
+    isShared: isDeclaredShared(service) || undefined,
     failureOf: handler.metadata?.[FAILURE_OF_METADATA],
     libraryOrder: handler.metadata?.[ORDER_METADATA]?.slice(0, ORDER_LENGTH_MAX) || undefined,
   };

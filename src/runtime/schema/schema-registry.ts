@@ -363,6 +363,7 @@ export class SchemaRegistry {
       ...allowed,
       allowsWaits: this.#allowsWaits,
       allowsReruns: () => this.#allows("reruns-under-key"),
+      allowsTenants: () => this.#allows("tenant-calls"),
       allowsLibraryOrder: () => this.#allows("library-orders"),
       onUnreadable,
     };

@@ -5,11 +5,18 @@ import { findAppBounds } from "./app-bound.ts";
 import { bindFlowToContract, type ServiceContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
 import { latestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
+import { findLimitNames } from "./limit-scopes.ts";
 import { isReleaseRunning, type Release } from "./release.ts";
 import { resolveHandler } from "./resolve.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
 import type { ReleaseSplit } from "./split.ts";
-import type { AppBound, ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
+import type {
+  AppBound,
+  LimitNames,
+  ResolvedDeployment,
+  ResolvedHandler,
+  SchemaView,
+} from "./types.ts";
 
 /** A service revision whose handlers are resolved lazily, on the first lookup. */
 class ResolvedService implements ServiceRevision {
@@ -63,7 +70,12 @@ function entryOf(stored: StoredDeployment, defaults: SchemaDefaults): Deployment
 interface SnapshotContext
   extends Pick<
     SchemaView,
-    "allowsFlow" | "allowsWaits" | "allowsReruns" | "allowsLibraryOrder" | "onUnreadable"
+    | "allowsFlow"
+    | "allowsWaits"
+    | "allowsReruns"
+    | "allowsTenants"
+    | "allowsLibraryOrder"
+    | "onUnreadable"
   > {
   /**
    * Deployments that the node serves itself. Handlers can call them, but lists do not show them.
@@ -85,6 +97,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly allowsFlow: (() => boolean) | undefined;
   readonly allowsWaits: (() => boolean) | undefined;
   readonly allowsReruns: (() => boolean) | undefined;
+  readonly allowsTenants: (() => boolean) | undefined;
   readonly allowsLibraryOrder: (() => boolean) | undefined;
   readonly onUnreadable: SchemaView["onUnreadable"];
   readonly splitOf: SchemaView["splitOf"];
@@ -114,6 +127,7 @@ export class SchemaSnapshot implements SchemaView {
   readonly #allowsConfined: () => boolean;
   readonly #serviceNames: readonly string[];
   #forAcceptedCalls: SchemaView | undefined;
+  #limitNames: LimitNames | undefined;
 
   constructor(
     document: SchemaDocument,
@@ -124,6 +138,7 @@ export class SchemaSnapshot implements SchemaView {
     this.allowsFlow = context.allowsFlow;
     this.allowsWaits = context.allowsWaits;
     this.allowsReruns = context.allowsReruns;
+    this.allowsTenants = context.allowsTenants;
     this.allowsLibraryOrder = context.allowsLibraryOrder;
     this.onUnreadable = context.onUnreadable;
     this.contracts = context.contracts;
@@ -269,6 +284,11 @@ export class SchemaSnapshot implements SchemaView {
 
   deployment(id: DeploymentId): ResolvedDeployment | undefined {
     return this.#deployments.get(id)?.stored;
+  }
+
+  limitNames(): LimitNames {
+    this.#limitNames ??= findLimitNames(this.callableServices(), [...this.appBounds.values()]);
+    return this.#limitNames;
   }
 
   /**

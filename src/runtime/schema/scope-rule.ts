@@ -2,11 +2,12 @@
 import { ServerError } from "#core/errors/index";
 import type { ScopeRule } from "#core/model/services/calling-handler";
 import type { StoredService } from "./schema-document.ts";
-import type { SchemaView } from "./types.ts";
+import type { ResolvedHandler, SchemaView } from "./types.ts";
 
 export const SCOPE_METADATA = "stet.scope";
 
 const WORDS = ["confined", "inherit", "required"];
+const SHARED = "shared";
 
 /**
  * Returns the scope rule in a service's metadata. Earlier versions stored metadata without checking
@@ -21,6 +22,14 @@ export function declaredScopeRule({ metadata }: StoredService): ScopeRule | unde
     isRequired: isConfined || words.includes("required"),
     isConfined,
   };
+}
+
+/**
+ * Returns true for a service that works for all tenants, and checks their input itself. Tenants'
+ * calls reach its objects outside scopes, and no token confines its handlers.
+ */
+export function isDeclaredShared({ metadata }: StoredService): boolean {
+  return metadata?.[SCOPE_METADATA] === SHARED;
 }
 
 /**
@@ -42,8 +51,9 @@ export function findScopeProblems(service: StoredService): readonly string[] {
   const misplaced = handlers
     .filter((handler) => handler.metadata?.[SCOPE_METADATA] !== undefined)
     .map((each) => `${SCOPE_METADATA} of the handler ${name}/${each.name} belongs on its service`);
-  if (metadata?.[SCOPE_METADATA] === undefined || declaredScopeRule(service)) return misplaced;
-  const advice = 'write "confined", "required", "inherit" or "inherit, required"';
+  const isValid = declaredScopeRule(service) !== undefined || isDeclaredShared(service);
+  if (metadata?.[SCOPE_METADATA] === undefined || isValid) return misplaced;
+  const advice = 'write "confined", "required", "inherit", "inherit, required" or "shared"';
   return [`${SCOPE_METADATA} of the service ${name} is wrong: ${advice}`, ...misplaced];
 }
 
@@ -57,12 +67,24 @@ export function scopeRuleOf(schema: SchemaView, service: string): ScopeRule | un
   return rule && schema.allowsFlow?.() !== false ? rule : undefined;
 }
 
+/** Whether the latest revision of a service has `stet.scope = "shared"`. */
+export function isSharedService(schema: SchemaView, service: string): boolean {
+  const [handler = ""] = schema.handlerNames(service);
+  return schema.resolveHandler(service, handler)?.isShared === true;
+}
+
 /** Whether the scope is missing although the service requires one. */
 export function lacksScope(
   schema: SchemaView,
   { service, scope }: { readonly service: string; readonly scope: string | undefined },
 ): boolean {
   return scope === undefined && scopeRuleOf(schema, service)?.isRequired === true;
+}
+
+/** The libraries require a scope by default, which surprises an app without tenants. */
+export function adviceWithoutTenants({ libraryOrder }: ResolvedHandler): string {
+  if (libraryOrder === undefined) return "";
+  return '. If the app has no tenants, define the service with scope: "none" (in Python, scope="none")';
 }
 
 /** Returns the reason for refusing a request without a scope. */

@@ -65,6 +65,8 @@ export interface ResolvedHandler {
    * cluster's storage format allows flow control.
    */
   readonly scopeRule?: ScopeRule | undefined;
+  /** True if the service has `stet.scope = "shared"`. It then has no `scopeRule`. */
+  readonly isShared?: boolean | undefined;
   /** The job whose `onFailure` this handler is. */
   readonly failureOf?: string | undefined;
   /** The order in which `stet-library` writes the journals of new calls. */
@@ -162,6 +164,10 @@ export interface SchemaView {
   readonly allowsWaits?: (() => boolean) | undefined;
   /** Whether all nodes can store the tag of an awakeable id. If omitted, they are assumed to. */
   readonly allowsReruns?: (() => boolean) | undefined;
+  /** Whether all nodes can store the tenant of a call. If omitted, they are assumed to. */
+  readonly allowsTenants?: (() => boolean) | undefined;
+  /** Returns the limits that services name. If omitted, they name none. */
+  limitNames?(): LimitNames;
   /** Whether all nodes can store a journal's order. If omitted, they are assumed to. */
   readonly allowsLibraryOrder?: (() => boolean) | undefined;
   /**
@@ -184,4 +190,11 @@ export interface SchemaView {
 export interface AppBound {
   readonly pattern: string;
   readonly concurrency: number;
+}
+
+/** The first parts of the paths of limits, as far as they cannot be the rules of a scope. */
+export interface LimitNames {
+  readonly all: ReadonlySet<string>;
+  /** The limits whose second part is always the scope of the call. */
+  readonly scoped: ReadonlySet<string>;
 }

@@ -18,7 +18,12 @@ import type { CallingHandler, ScopeRule } from "#core/model/services/calling-han
 import { formatAllows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
-import { SCOPE_CONFINED_MESSAGE, violatesScopeConfinement } from "#runtime/calls/inherited-scope";
+import {
+  isConfined,
+  ownScopeOf,
+  SCOPE_CONFINED_MESSAGE,
+  violatesScopeConfinement,
+} from "#runtime/calls/inherited-scope";
 import {
   DEFAULT_LINK_VALUES,
   type LinkAction,
@@ -91,12 +96,11 @@ export function parseLinkCall(
   if (violatesScopeConfinement(caller, request.scope || undefined, read["scope"])) {
     return wrong(SCOPE_CONFINED_MESSAGE);
   }
-  const isConfined = caller?.scopeRule?.isConfined === true;
   const { workflow } = read;
   const isNamed = Boolean(request.scope) || read["scope"] !== undefined;
   const rule =
     !isNamed && typeof workflow === "string" ? context.scopeRuleOf?.(workflow) : undefined;
-  const scope = isConfined || rule?.inherits ? caller?.target.scope : request.scope;
+  const scope = isConfined(caller) || rule?.inherits ? ownScopeOf(caller) : request.scope;
   if (rule?.isRequired && !scope) return wrong('the workflow requires a scope, so give "scope"');
   const isScoped = Boolean(scope) && workflow !== undefined;
   if (isScoped && (read["scope"] ?? scope) !== scope) {
@@ -107,7 +111,9 @@ export function parseLinkCall(
   const value = written.findLast(([name]) => name === "value")?.[1];
   const grant = parseLinkGrant(action, { ...read, ...(isScoped && { scope }), value }, context);
   if (typeof grant === "string") return wrong(grant);
-  if (!isConfined || "workflow" in grant.target) return grant;
+  if (!isConfined(caller) || "workflow" in grant.target) return grant;
+  // The id of a tenant's call without a scope does not show its tenant, so only the ingress checks.
+  if (!caller?.scopeRule?.isConfined) return { ...grant, within: scope ?? "" };
   return (
     confineById(grant, scope) ?? wrong(`the id is of another scope, and ${SCOPE_CONFINED_MESSAGE}`)
   );

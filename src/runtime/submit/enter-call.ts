@@ -18,10 +18,11 @@ import type {
   PartitionRequest,
   WaitingCaller,
 } from "#runtime/partition/index";
-import { describeMissingScope } from "#runtime/schema/scope-rule";
+import { adviceWithoutTenants, describeMissingScope } from "#runtime/schema/scope-rule";
 import { type EndUser, isKeyOfAllUsers, USER_HEADER } from "#security/auth/end-user";
 import {
   describeRestrictionRefusal,
+  isLimitedToScopes,
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
@@ -122,7 +123,7 @@ export function admitCall(
   }
   if (scope === undefined && entry.resolved.scopeRule?.isRequired && entry.allowsFlow()) {
     const text = `${describeMissingScope(target.service)}, and the call has none`;
-    throw new IngressError("SCOPE_REQUIRED", text);
+    throw new IngressError("SCOPE_REQUIRED", text + adviceWithoutTenants(entry.resolved));
   }
   // Refuse a call to a scope that no longer accepts calls right here. The partition would refuse it
   // too, but by then an ingest stream may have submitted later records.
@@ -172,6 +173,7 @@ export function buildCallCommand(
   const { endUser } = entrance;
   const headers = endUser ? endUserHeaders(content, endUser, entrance) : content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
+  const isOfTenant = endUser !== undefined || isLimitedToScopes(entrance.limits, target);
   const { id, isFresh, idempotencyKey, retention, flow } = buildCallOrThrow(
     entry,
     {
@@ -186,6 +188,7 @@ export function buildCallCommand(
       tokenLimits: entrance.limits,
       keyPrefix: endUser?.keyPrefix,
       user: endUser?.keyPrefix,
+      tenant: isOfTenant && entry.allowsTenants() ? (target.scope ?? "") : undefined,
     },
     entrance,
   );

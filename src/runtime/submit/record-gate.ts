@@ -158,8 +158,9 @@ export class RecordGate {
     // group yet.
     for (const id of [this.#recent.get(groupId)?.id, groupId]) {
       const unfinishedId = id && (await this.#statusOf(id)).unfinishedId;
-      if (unfinishedId)
-        return new IngressError("INVOCATION_CONFLICT", describeBusySingleton(unfinishedId));
+      if (!unfinishedId) continue;
+      const shownId = request.flow?.tenant === undefined ? unfinishedId : undefined;
+      return new IngressError("INVOCATION_CONFLICT", describeBusySingleton(shownId));
     }
     return undefined;
   }

@@ -123,6 +123,20 @@ export function allowedKeyPatterns(
   return matchesEverything(patterns) ? undefined : [...new Set(patterns)].sort();
 }
 
+/** Whether a client may use a target's service and key only in some scopes, as a tenant does. */
+export function isLimitedToScopes(
+  limits: TokenRestrictions | undefined,
+  { service, key }: RestrictedTarget,
+): boolean {
+  return (
+    limits !== undefined &&
+    !restrictionAlternatives(limits).some(
+      ({ services, scopes, keys }) =>
+        fits(services, service) && fits(keys, key) && matchesEverything(scopes),
+    )
+  );
+}
+
 /**
  * Splits a token's restrictions into alternative sets of patterns. A target is allowed if it
  * matches any set.

@@ -8,6 +8,7 @@ import { exchange, PATIENTLY } from "#fixtures/webhooks";
 import * as stet from "#libraries/handlers/index";
 import { call, decoder, encoder, type Fields, INGRESS } from "../ingress/typed-client.ts";
 import { startLinkedNode } from "../security/linked-node.ts";
+import { OPEN_SERVICES } from "./confinement.ts";
 
 /** What handlers have sent outside Stet, by the name in their input: a link, or an id. */
 export const outside = perFile(new Map<string, string>());
@@ -150,7 +151,8 @@ const order = restate.workflow({
 });
 
 export async function startShop() {
-  const cluster = await startLinkedNode([vault, support, search, site, notes, order]);
+  const services = [vault, support, search, site, notes, order, ...OPEN_SERVICES];
+  const cluster = await startLinkedNode(services);
   const root = await cluster.prepare();
   const { node } = cluster;
   const clients = new Map<string, Client>();

@@ -14,6 +14,7 @@ import {
   rerunTagOf,
   streamIdOf,
 } from "#core/model/index";
+import { owningTenantOf } from "#core/model/security/tenant-of-call";
 import { stripStreamScopePrefix } from "#runtime/calls/inherited-scope";
 import {
   type InvocationWait,
@@ -206,8 +207,8 @@ function waitForSignal({ id, status }: InspectedInvocation, signal: number | str
  * scoped stream's waiters.
  */
 function withScope(key: string, { id, status, state }: InspectedInvocation): string {
-  const { scope } = status.metadata.target;
-  if (scope === undefined) return key;
+  const scope = owningTenantOf(status.metadata);
+  if (scope === "") return key;
   const name = stripStreamScopePrefix(key, scope);
   const { waiting = [] } = state.streams.head(streamIdOf({ scope, name })) ?? {};
   return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : key;

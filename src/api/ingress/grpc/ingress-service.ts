@@ -9,6 +9,7 @@ import type { CallReply } from "#runtime/submit/enter-call";
 import { findAsciiHeader } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
+import { requirePublicInvocation } from "../http/cancel.ts";
 import {
   type CallMessage,
   type OptionalFields,
@@ -133,6 +134,7 @@ async function readResult(
 
 async function cancel(method: BuiltInMethodRequest): Promise<UnaryResponse> {
   const invocationId = resolveInvocationId(invocationSelectorCodec.decode(method.received), method);
+  await requirePublicInvocation(invocationId, method.environment, invocationNotFoundError);
   const reply = await sendPartitionRequest(
     method,
     { kind: "cancel-invocation", invocationId },

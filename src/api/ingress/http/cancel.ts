@@ -20,18 +20,26 @@ export async function answerCancel(
 ): Promise<IngressResponse> {
   request.auditDetails = { invocation: invocationId };
   // This query enforces the token's limits, which the query of links does not know.
-  const progress = await readInvocationProgress(environment, invocationId);
-  if (progress === undefined) throw notFound();
-  if (!isPublicHandler(environment.handlers, progress.target)) {
-    const text = 'the invoked handler is not public. Use "stet invocations cancel"';
-    throw new IngressError("SERVICE_NOT_PUBLIC", text);
-  }
+  await requirePublicInvocation(invocationId, environment, notFound);
   if (await isCancelled(invocationId, environment)) return emptyResponse(202);
   const reply = await environment.partitions
     .request(invocationId, { kind: "cancel-invocation", invocationId }, request.exchange)
     .catch((error: unknown) => rethrowAsIngressError(error, "complete"));
   if (reply.kind !== "not-found") return emptyResponse(202);
   throw notFound();
+}
+
+/** @throws IngressError unless the invocation exists, and is one of a public handler */
+export async function requirePublicInvocation(
+  invocationId: InvocationId,
+  environment: RouteEnvironment,
+  missing: (id: InvocationId) => IngressError,
+): Promise<void> {
+  const progress = await readInvocationProgress(environment, invocationId);
+  if (progress === undefined) throw missing(invocationId);
+  if (isPublicHandler(environment.handlers, progress.target)) return;
+  const text = 'the invoked handler is not public. Use "stet invocations cancel"';
+  throw new IngressError("SERVICE_NOT_PUBLIC", text);
 }
 
 function notFound(): IngressError {

@@ -156,8 +156,8 @@ async function inspect(
   const linkStatus = await links
     .inspect({ ...subject, rerunTag: rerunTagOfLink(grant.target), digest })
     .catch((error: unknown) => rethrowAsIngressError(error, "read"));
-  const { state, createdAtMs = 0, scope } = linkStatus;
-  if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
+  const { state, createdAtMs = 0, scope, tenant } = linkStatus;
+  if (grant.within !== undefined && grant.within !== (scope ?? tenant ?? "")) throw unknown();
   const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
   if (lost !== undefined) throw new IngressError(lost.code, lost.message);
   // Refuse an invocation that was created after the link. A later invocation can reuse the id, if

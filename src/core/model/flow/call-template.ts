@@ -61,6 +61,7 @@ export interface UnreadableField {
 
 const TEMPLATE_LENGTH_MAX = 500;
 const HASH_BYTES = 16;
+const HASH = /^[0-9a-f]{32}$/;
 const HEADER_FIELD = /^header\.([\w!#$%&'*+.^`|~-]+)$/;
 const encoder = new TextEncoder();
 
@@ -170,6 +171,14 @@ export function findHeaderValue(headers: readonly Header[], name: string): strin
 /** Returns the text if it is a valid component of a limit's path, and its hash otherwise. */
 export function asLimitComponent(text: string): string {
   return findScopeNameProblem(text) === undefined ? text : shortHexHashOf(text);
+}
+
+/**
+ * Like `asLimitComponent`, for a value that a user may have chosen. One that looks like a hash is
+ * hashed too, so that it does not count as the value whose hash it is.
+ */
+export function valueAsLimitComponent(text: string): string {
+  return HASH.test(text) ? shortHexHashOf(text) : asLimitComponent(text);
 }
 
 /** Hashes a text to 32 hexadecimal digits. */

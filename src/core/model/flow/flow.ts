@@ -104,6 +104,13 @@ export interface CallFlow {
    */
   readonly user?: string | undefined;
   /**
+   * The scope to which the call is confined, because it or one of its callers was made with a
+   * tenant's or an end user's token. It is "" for such a call without a scope.
+   */
+  readonly tenant?: string | undefined;
+  /** The level under which the call's scope counts, if a limit has the scope's name. */
+  readonly scopeLevel?: string | undefined;
+  /**
    * True if the call acquires capacity under its scope's limit first, and then under its own limit.
    * Otherwise it acquires them in alphabetical order. Only data format 5 reads this flag.
    */

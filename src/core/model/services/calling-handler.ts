@@ -25,6 +25,10 @@ export interface CallingHandler {
    * caller runs on.
    */
   readonly scopeRule?: ScopeRule | undefined;
+  /** The scope to which a token confines the caller; see `CallFlow.tenant`. */
+  readonly tenant?: string | undefined;
+  /** The caller is a job that has failed, and may call only its own `onFailure`. */
+  readonly isFailedJob?: boolean | undefined;
   /** The end user whose debounces, batches and singletons the caller joins. */
   readonly user?: string | undefined;
   readonly deploymentId?: DeploymentId | undefined;

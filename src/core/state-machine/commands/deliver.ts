@@ -9,6 +9,7 @@ import {
   type NotificationResult,
   SCHEDULE_RESULT_TYPE,
 } from "#core/model/index";
+import { owningTenantOf } from "#core/model/security/tenant-of-call";
 import { acceptRequest, attachToInvocation } from "../accept-request.ts";
 import { isForOtherRun } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
@@ -69,6 +70,7 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
       return;
     case "signal": {
       const { targetId, signal, result } = message;
+      if (isForOtherTenant(turn, message)) return;
       if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
       else if (!isForOtherRun(turn.state, targetId, message)) {
         appendNotification(turn, targetId, { kind: "signal", signal, result });
@@ -120,10 +122,20 @@ function killCallee(turn: Turn, id: InvocationId): void {
   if (service === undefined || !isEventService(service)) kill(turn, id, { requestId: undefined });
 }
 
+/** For a tenant's handler, the invocations of others do not exist. */
+function isForOtherTenant(
+  turn: Turn,
+  { targetId, tenant }: OutboxMessage & { readonly kind: "signal" | "attach" },
+): boolean {
+  if (tenant === undefined) return false;
+  const status = turn.state.invocations.get(targetId);
+  return status !== undefined && owningTenantOf(status.metadata) !== tenant;
+}
+
 function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "attach" }): void {
   const { targetId, sink, blocking } = message;
   const status = turn.state.invocations.get(targetId);
-  if (status === undefined) {
+  if (status === undefined || isForOtherTenant(turn, message)) {
     const result: InvocationResult = { kind: "failure", failure: NOT_FOUND };
     sendResultToSink(turn, sink, { invocationId: targetId, target: undefined, result });
     return;

@@ -9,20 +9,20 @@ import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 export function applySendSignal(
   turn: Turn,
   issuer: CommandIssuer,
-  { targetId, signal, rerunTag, result }: JournalCommandOf<"send-signal">,
+  { targetId, signal, rerunTag, result, tenant }: JournalCommandOf<"send-signal">,
 ): void {
   if (signal === CANCEL_SIGNAL) cancelLatePermitRequest(turn, issuer, targetId);
-  send(turn, { kind: "signal", targetId, signal, rerunTag, result });
+  send(turn, { kind: "signal", targetId, signal, rerunTag, result, tenant });
 }
 
 /** Completes the command with the result of another invocation, once that has ended. */
 export function applyAttach(
   turn: Turn,
   issuer: CommandIssuer,
-  { targetId, completionId }: JournalCommandOf<"attach-invocation">,
+  { targetId, completionId, tenant }: JournalCommandOf<"attach-invocation">,
 ): void {
   const notificationType = NOTIFICATION_TYPES.attachInvocation;
-  attachTo(turn, issuer, { targetId, completionId, notificationType });
+  attachTo(turn, issuer, { targetId, completionId, notificationType, tenant });
 }
 
 /**
@@ -31,10 +31,10 @@ export function applyAttach(
 export function applyGetOutput(
   turn: Turn,
   issuer: CommandIssuer,
-  { targetId, completionId }: JournalCommandOf<"get-invocation-output">,
+  { targetId, completionId, tenant }: JournalCommandOf<"get-invocation-output">,
 ): void {
   const notificationType = NOTIFICATION_TYPES.getInvocationOutput;
-  attachTo(turn, issuer, { targetId, completionId, notificationType });
+  attachTo(turn, issuer, { targetId, completionId, notificationType, tenant });
 }
 
 function attachTo(
@@ -44,15 +44,17 @@ function attachTo(
     targetId,
     completionId,
     notificationType,
+    tenant,
   }: {
     readonly targetId: InvocationId;
     readonly completionId: number;
     readonly notificationType: number;
+    readonly tenant: string | undefined;
   },
 ): void {
   const { incarnation } = status.metadata;
   const kind = "invocation";
   const sink = { kind, invocationId, completionId, notificationType, incarnation } as const;
   const blocking = notificationType === NOTIFICATION_TYPES.attachInvocation;
-  send(turn, { kind: "attach", targetId, sink, blocking });
+  send(turn, { kind: "attach", targetId, sink, blocking, tenant });
 }

@@ -33,6 +33,7 @@ import {
   limitPaths,
   nextWaiter,
   releaseSlots,
+  scopeLevelOf,
 } from "./slots-and-rules.ts";
 import { TICKET_WAIT_SEQUENCE } from "./tickets.ts";
 import { hasWaitsFeature, heldServicePathOf, isServiceHeld } from "./wait-rule.ts";
@@ -80,7 +81,7 @@ export function admit(turn: Turn, candidate: AdmissionCandidate): void {
  */
 export function startOrWait(turn: Turn, candidate: AdmissionCandidate): void {
   const { metadata } = candidate;
-  const { scope } = metadata.target;
+  const scope = scopeLevelOf(metadata);
   const pause = findHalt(turn, candidate);
   if (pause !== undefined) {
     waitInPause(turn, pause, candidate);
@@ -163,7 +164,7 @@ export function startGrantedInvocation(turn: Turn, id: InvocationId, status: Inb
 /**
  * Adds an invocation to the first-come, first-served queue of a path.
  *
- * @param path a scope, or the pseudo path of a paused queue or service
+ * @param path a scope's level, or the pseudo path of a paused queue or service
  */
 function wait(turn: Turn, path: string, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
@@ -171,7 +172,7 @@ function wait(turn: Turn, path: string, candidate: AdmissionCandidate): void {
   turn.state.flow.addWaiter(path, {
     sequence,
     invocationId: id,
-    limitKey: path === metadata.target.scope ? metadata.limitKey : undefined,
+    limitKey: path === scopeLevelOf(metadata) ? metadata.limitKey : undefined,
     holdsLock: isExclusive(metadata.target),
     readySinceMs: metadata.executionTimeMs ?? metadata.createdAtMs,
     incarnation: metadata.incarnation,
@@ -202,7 +203,7 @@ export function leaveLimitQueue(
   { metadata, queue }: InboxedStatus,
 ): "limit" | "pause" {
   if (queue.sequence === TICKET_WAIT_SEQUENCE) return "limit";
-  const { scope } = metadata.target;
+  const scope = scopeLevelOf(metadata);
   const isLimited = scope !== undefined && turn.state.flow.removeWaiter(scope, queue.sequence);
   if (isLimited) return "limit";
   const isPaused = turn.state.flow.removeWaiter(pausePathOf(id, metadata), queue.sequence);
@@ -297,7 +298,7 @@ export function releaseDirectSlots(
   id: InvocationId,
   metadata: InvocationMetadata,
 ): void {
-  const { scope } = metadata.target;
+  const scope = scopeLevelOf(metadata);
   if (scope === undefined) return;
   if (metadata.hasClaims === true) {
     if (!claimsOf(turn.state, id).holdsSlots) return;

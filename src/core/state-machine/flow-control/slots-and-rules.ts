@@ -1,5 +1,5 @@
 import { assert } from "#base/assert";
-import type { InvocationTarget } from "#core/model/index";
+import type { CallFlow, InvocationTarget } from "#core/model/index";
 import type { LimitRule, PartitionRule } from "../command.ts";
 import type { LimitWaiter } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
@@ -11,15 +11,23 @@ import { handlerLimitOf, isHeldServicePath } from "./wait-rule.ts";
 export interface SlotHolder {
   readonly target: Pick<InvocationTarget, "scope">;
   readonly limitKey: string | undefined;
+  readonly flow?: Pick<CallFlow, "scopeLevel"> | undefined;
+}
+
+/** Returns the level under which an invocation's scope counts, if it has a scope. */
+export function scopeLevelOf({ target, flow }: SlotHolder): string | undefined {
+  return flow?.scopeLevel ?? target.scope;
 }
 
 /**
  * Paths of the counters of an invocation: its scope, then one per component of its limit key.
  * Empty for invocations without a scope, which no rule can name.
  */
-export function limitPaths({ target, limitKey }: SlotHolder): readonly string[] {
-  if (target.scope === undefined) return [];
-  const paths = [target.scope];
+export function limitPaths(holder: SlotHolder): readonly string[] {
+  const level = scopeLevelOf(holder);
+  if (level === undefined) return [];
+  const { limitKey } = holder;
+  const paths = [level];
   if (limitKey === undefined) return paths;
   for (const component of limitKey.split("/")) paths.push(`${paths.at(-1)}/${component}`);
   return paths;

@@ -16,7 +16,7 @@ import type { PartitionRule } from "../command.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
 import { backsOff, limitLevelsWithRules } from "./levels.ts";
-import { limitPaths } from "./slots-and-rules.ts";
+import { limitPaths, scopeLevelOf } from "./slots-and-rules.ts";
 import {
   ALL_LEVEL_BITS,
   type Claims,
@@ -63,7 +63,7 @@ export function scopeAndLimitPaths(
   const scoped = limitPaths(metadata).at(-1);
   const limit = effectiveLimitPathOf(rules, metadata);
   if (limit === undefined) return scoped === undefined ? [] : [scoped];
-  return scoped === undefined || limitRootOf(limit) === metadata.target.scope
+  return scoped === undefined || limitRootOf(limit) === scopeLevelOf(metadata)
     ? [limit]
     : [scoped, limit];
 }

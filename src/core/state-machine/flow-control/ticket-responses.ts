@@ -21,6 +21,7 @@ import {
 import { failureOfRefusal } from "./refusal-failure.ts";
 import { refuseRetry } from "./refused-retries.ts";
 import { returnUnusedTickets } from "./returns.ts";
+import { scopeLevelOf } from "./slots-and-rules.ts";
 import { chargeOf, permitsToPayAgain, type TicketCollector } from "./ticket-plan.ts";
 import {
   type Claims,
@@ -104,7 +105,7 @@ function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-t
     );
     changeClaims(turn, id, { tickets });
     endLease(turn, collector, receipt.lacks);
-  } else if (receipt.isBehind && limitRootOf(held.ticket.path) === status.metadata.target.scope) {
+  } else if (receipt.isBehind && limitRootOf(held.ticket.path) === scopeLevelOf(status.metadata)) {
     endLease(turn, collector, "yielded");
   }
 }

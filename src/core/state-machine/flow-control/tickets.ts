@@ -3,6 +3,7 @@
  * invocations store.
  */
 import type { BudgetStatus } from "#core/model/flow/budget-status";
+import { placementNameOf } from "#core/model/flow/limit-scopes";
 import {
   type CostAmounts,
   type Failure,
@@ -389,7 +390,7 @@ const coordinatorIds = new Map<string, InvocationId>();
 export function coordinatorIdOf(path: string): InvocationId {
   const known = coordinatorIds.get(path);
   if (known !== undefined) return known;
-  writeKeyedPartitionKey(limitRootOf(path), partitionKey);
+  writeKeyedPartitionKey(placementNameOf(limitRootOf(path)), partitionKey);
   const id = invocationIdFromParts(partitionKey, NO_UUID);
   if (coordinatorIds.size >= COORDINATOR_IDS_MAX) coordinatorIds.clear();
   coordinatorIds.set(path, id);

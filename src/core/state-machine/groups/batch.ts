@@ -121,6 +121,8 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   const priority = Math.min(...flows.map((flow) => flow.priority ?? PRIORITIES.usual));
   return {
     ...flows[0],
+    // The input of a tenant's call confines the batch, also if a backend's call came first.
+    tenant: flows.find(({ tenant }) => tenant !== undefined)?.tenant,
     cost: [...cost],
     priority: priority === PRIORITIES.usual ? undefined : priority,
   };

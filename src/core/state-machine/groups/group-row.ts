@@ -36,6 +36,8 @@ export interface GroupMember {
   readonly isSequel?: boolean | undefined;
   /** True if the call's group belongs to one object key, so that all its calls have that key. */
   readonly isOfKey?: boolean | undefined;
+  /** True if the call is confined to a tenant. Its refusal then names no other call. */
+  readonly isOfTenant?: boolean | undefined;
 }
 
 /**

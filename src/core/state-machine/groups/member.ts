@@ -89,6 +89,7 @@ function join(turn: Turn, candidate: AdmissionCandidate, given: CallGroup): void
     ticket,
     call: group.items === undefined ? undefined : callOf(turn, id, metadata),
     isRecord: isSourceRecord(metadata) || undefined,
+    isOfTenant: metadata.flow?.tenant !== undefined || undefined,
     ...(isFormat6 && {
       priority: metadata.flow?.priority,
       sender: senderIdOf(metadata),

@@ -17,8 +17,11 @@ const GROUP_FULL = failureOf(
  */
 const REPEAT_AFTER_MS = 60_000;
 
-export function describeBusySingleton(runnerId: InvocationId): string {
-  return `another call of this group is unfinished (stet.singleton): ${runnerId}`;
+const BUSY = "another call of this group is unfinished (stet.singleton)";
+
+/** @param runnerId is undefined for a tenant's call, since the unfinished one may be another's */
+export function describeBusySingleton(runnerId: InvocationId | undefined): string {
+  return runnerId === undefined ? BUSY : `${BUSY}: ${runnerId}`;
 }
 
 export function joinSingleton(turn: Turn, known: Group, message: GroupJoinRequest): void {
@@ -40,7 +43,8 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
     group = { ...group, toldAtMs: turn.nowMs };
   }
   if (mode === "refuse" && member.isSequel !== true) {
-    refuseMember(turn, member, failureOf(409, describeBusySingleton(runner.id)));
+    const shownId = message.member.isOfTenant ? undefined : runner.id;
+    refuseMember(turn, member, failureOf(409, describeBusySingleton(shownId)));
   } else if (mode === "replace") {
     if (hasWaitsFeature(turn.state))
       sendGroupInstruction(turn, groupId, runner, { order: "replace" });

@@ -29,7 +29,7 @@ from ._state import Field, require_comparable
 Priority = Literal[1, 2, 3, 4, 5]
 
 #: Says whether calls need a scope, and what their handlers reach. See the manual on tenants.
-ScopeRule = Literal["confined", "required", "inherit, required", "inherit", "none"]
+ScopeRule = Literal["confined", "required", "inherit, required", "inherit", "shared", "none"]
 
 
 @dataclass(frozen=True, kw_only=True)

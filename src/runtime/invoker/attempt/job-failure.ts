@@ -35,7 +35,7 @@ export function outcomeOfJobFailure(
   };
   const resolved = context.resolveCommand(
     { kind: "one-way-call", request, invokeTimeMs: 0, invocationIdCompletionId: 0 },
-    context,
+    { ...context, isFailedJob: true },
     undefined,
   );
   if (resolved.ok && resolved.command.kind === "one-way-call") {

@@ -41,6 +41,7 @@ export interface AttemptPlan {
   readonly options: HandlerOptions;
   readonly used?: AttemptContext["used"];
   readonly scopeRule?: ScopeRule | undefined;
+  readonly tenant?: string | undefined;
   readonly side?: ReleaseAssignment["side"] | undefined;
   readonly libraryOrder?: string | undefined;
 }
@@ -100,7 +101,9 @@ export function planAttempt(
       : undefined;
   const libraryOrder = chooseOrder(input, handler, view);
   const side = joined?.side;
-  return { ok: true, plan: { deployment, version, options, used, scopeRule, side, libraryOrder } };
+  const tenant = handler.isShared ? undefined : input.tenant;
+  const plan = { deployment, version, options, used, scopeRule, tenant, side, libraryOrder };
+  return { ok: true, plan };
 }
 
 /**
@@ -223,6 +226,7 @@ export function attemptContextOf(
     resolveCommand: shared.resolveCommand,
     used: plan.used,
     scopeRule: plan.scopeRule,
+    tenant: plan.tenant,
     side: plan.side,
   };
 }

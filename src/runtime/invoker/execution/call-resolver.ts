@@ -25,14 +25,23 @@ import { buildCall, resolveTarget } from "#runtime/calls/build-call";
 import type { CallIdDependencies } from "#runtime/calls/call-identity";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
-import { scopeOfAttach } from "#runtime/calls/inherited-scope";
+import { ownScopeOf, scopeOfAttach } from "#runtime/calls/inherited-scope";
 import {
   checkLimitKey,
   type FlowFeatures,
   type ScopeOrLimitKeyProblem,
 } from "#runtime/calls/scope-checks";
+import {
+  findTenantCallProblem,
+  findTenantPermitProblem,
+  keyPrefixOfTenant,
+} from "#runtime/calls/tenant-calls";
 import type { SchemaView } from "#runtime/schema/index";
-import { describeMissingScope } from "#runtime/schema/scope-rule";
+import {
+  adviceWithoutTenants,
+  describeMissingScope,
+  isSharedService,
+} from "#runtime/schema/scope-rule";
 import { releaseSideOfCaller } from "#runtime/schema/split";
 import type { CommandRefusal, DeferredCommand, ResolvedCommand } from "../attempt/attempt.ts";
 import { readPermitRequest } from "../limits/permit-request.ts";
@@ -104,9 +113,9 @@ export class CallResolver {
         // Nobody waits for a send, and a handler may make any number of them in a row.
         return this.#resolveAnyCall(command, caller, undefined);
       case "send-signal":
-        return resolveSignal(command);
+        return resolveSignal(command, caller);
       case "complete-awakeable":
-        return resolveAwakeable(command, this.#options.schema());
+        return resolveAwakeable(command, this.#options.schema(), caller);
       case "attach-invocation":
       case "get-invocation-output":
         return resolveAttach(command, this.#options.schema(), caller);
@@ -125,14 +134,20 @@ export class CallResolver {
     const entry = this.#findHandler(request.service, request.handler);
     if (entry === undefined) return this.#resolveUnregistered(command, caller);
     const { scopeRule } = entry.resolved;
+    if (caller.isFailedJob && entry.resolved.failureOf !== caller.target.handler) {
+      return this.#invalid(command, "it is not the onFailure of this job");
+    }
     if (scopeRule !== undefined && !request.scope && entry.allowsFlow()) {
-      const scope = scopeRule.inherits ? caller.target.scope : undefined;
+      const scope = scopeRule.inherits ? ownScopeOf(caller) : undefined;
       if (scope === undefined && scopeRule.isRequired) {
         const advice = scopeRule.inherits ? "and the caller has none" : "so give the call one";
-        return this.#invalid(command, `${describeMissingScope(request.service)}, ${advice}`);
+        const reason = `${describeMissingScope(request.service)}, ${advice}`;
+        return this.#invalid(command, reason + adviceWithoutTenants(entry.resolved));
       }
       request = { ...request, scope };
     }
+    const outside = findTenantCallProblem(caller, entry.resolved, orNone(request.scope));
+    if (outside !== undefined) return this.#invalid(command, outside);
     const built = this.#resolveCall(request, entry, caller, beside);
     if ("kind" in built) return refused(built);
     if (built.problem !== undefined) return this.#invalid(command, built.problem);
@@ -194,6 +209,9 @@ export class CallResolver {
       const sender = { service: caller.target.service, handler: caller.target.handler };
       schema().onUnreadable?.({ ...sender, metadata: service, detail: unheard });
     }
+    const outside =
+      request.kind === "acquire" && findTenantPermitProblem(caller, request.limit, schema());
+    if (outside) return this.#invalid(command, outside);
     if (request.kind !== "acquire" || schema().allowsWaits?.() !== false) {
       return this.#permit(command, request);
     }
@@ -267,7 +285,9 @@ export class CallResolver {
         limitKey,
         wayIn: "handler",
         user: isOwn ? caller.user : undefined,
+        tenant: caller.tenant,
         idempotencyKey: request.idempotencyKey,
+        keyPrefix: request.idempotencyKey && keyPrefixOfTenant(caller, target),
         mayMissOutcome: false,
         beside,
       },
@@ -342,16 +362,18 @@ function describe(problem: ScopeOrLimitKeyProblem, { scope, limitKey }: CallRequ
 
 function resolveSignal(
   command: Extract<WireCommand, { readonly kind: "send-signal" }>,
+  { tenant }: CallingHandler,
 ): ResolvedCommand {
   const target = parseInvocationId(command.targetId);
   if (!target.ok) return refused(badField("target_invocation_id", target.error));
   const { signal, result } = command;
-  return accepted({ kind: "send-signal", targetId: target.value, signal, result });
+  return accepted({ kind: "send-signal", targetId: target.value, signal, result, tenant });
 }
 
 function resolveAwakeable(
   command: Extract<WireCommand, { readonly kind: "complete-awakeable" }>,
   schema: SchemaView,
+  { tenant }: CallingHandler,
 ): ResolvedCommand {
   const awakeable = parseAwakeableId(command.awakeableId);
   if (!awakeable.ok) return refused(badField("awakeable_id", awakeable.error));
@@ -364,7 +386,8 @@ function resolveAwakeable(
   // too old to exist in this cluster.
   if (kind === "legacy") return accepted({ kind: "record-only" });
   const { result } = command;
-  return accepted({ kind: "send-signal", targetId: invocationId, signal: index, rerunTag, result });
+  const signal = { targetId: invocationId, signal: index, rerunTag, result, tenant };
+  return accepted({ kind: "send-signal", ...signal });
 }
 
 function badField(field: string, reason: string): CommandRefusal {
@@ -377,13 +400,18 @@ function resolveAttach(
   caller: CallingHandler,
 ): ResolvedCommand {
   const { kind, target, completionId } = command;
+  const { tenant } = caller;
   if (target.kind !== "invocation") {
-    const scope = scopeOfAttach(schema, target, caller.target.scope);
-    const targetId = invocationIdOfLookupKey({ ...target, scope });
-    return accepted({ kind, targetId, completionId });
+    const scope = scopeOfAttach(schema, target, ownScopeOf(caller));
+    const keyPrefix = keyPrefixOfTenant(caller, { scope });
+    const targetId = invocationIdOfLookupKey({ ...target, scope }, keyPrefix);
+    // The run of a shared workflow belongs to all who may call it.
+    const isOfAll =
+      target.kind === "workflow" && scope === undefined && isSharedService(schema, target.workflow);
+    return accepted({ kind, targetId, completionId, tenant: isOfAll ? undefined : tenant });
   }
   const parsed = parseInvocationId(target.invocationId);
-  if (parsed.ok) return accepted({ kind, targetId: parsed.value, completionId });
+  if (parsed.ok) return accepted({ kind, targetId: parsed.value, completionId, tenant });
   const reason = `invalid invocation id ${target.invocationId}: ${parsed.error}`;
   return refused(precondition("RT0017", reason));
 }

@@ -5,6 +5,7 @@ import type { BudgetJson } from "#core/model/flow/budget-status";
 import type { LimitScopes } from "#core/model/flow/limit-scopes";
 import { LIMITS_SERVICE } from "#core/model/index";
 import type { BudgetSource } from "#runtime/calls/budget-source";
+import { isConfined, ownScopeOf } from "#runtime/calls/inherited-scope";
 import type { BuiltInCallParser, BuiltInCallResult } from "../execution/call-resolver.ts";
 import { readBudgetsRequest } from "./permit-request.ts";
 
@@ -18,8 +19,8 @@ export function builtInBudgetCalls(source: BudgetSource): BuiltInCallParser {
     const query = readBudgetsRequest(request, isSend);
     if (typeof query === "string") return wrong(query);
     const { path } = query;
-    const visible = caller?.scopeRule?.isConfined
-      ? findConfinedLevels(source.limitScopes(), path, caller.target.scope)
+    const visible = isConfined(caller)
+      ? findConfinedLevels(source.limitScopes(), path, ownScopeOf(caller))
       : "all";
     if (visible === "none") return wrong(CONFINED);
     const answer = (all: readonly BudgetJson[]): BuiltInCallResult => {

@@ -37,6 +37,8 @@ export interface LinkStatus extends Partial<LinkSearch> {
   readonly scope: string | undefined;
   readonly service: string | undefined;
   readonly key: string | undefined;
+  /** The tenant whose call has started the invocation; see `CallFlow.tenant`. */
+  readonly tenant?: string | undefined;
   /** True if the awakeable or promise was already completed with exactly this result. */
   readonly isRepeat: boolean | undefined;
   /** Time of the latest cancellation that has ended the waits for the awakeable or promise. */
@@ -66,6 +68,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
       cancelledAtMs: optional(8, uint),
       isLinked: optional(9, bool),
       checkedLength: optional(10, uint),
+      tenant: optional(11, string),
     }),
     async find(request, { processor }) {
       const { invocationId, digest } = request;
@@ -89,6 +92,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
         scope,
         service,
         key,
+        tenant: metadata?.flow?.tenant,
         isRepeat,
         cancelledAtMs,
       };

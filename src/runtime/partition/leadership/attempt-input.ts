@@ -104,6 +104,7 @@ export function readAttemptInput(
     runningAtMs: status.runningAtMs,
     group: metadata.flow?.group,
     user: metadata.flow?.user,
+    tenant: metadata.flow?.tenant,
     randomSeed: metadata.randomSeed,
     rerunTag: rerunTagOf(id, metadata),
     shownId:

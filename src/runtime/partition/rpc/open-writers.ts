@@ -39,10 +39,8 @@ export function findOpenStreamWriters(
   // longer has it, use the latest revision's.
   const known = schema.forAcceptedCalls ?? schema;
   const pinned = deploymentId && known.resolvePinnedHandler(deploymentId, service, handler);
-  const caller = {
-    target,
-    scopeRule: (pinned || schema.resolveHandler(service, handler))?.scopeRule,
-  };
+  const { scopeRule, isShared } = (pinned || schema.resolveHandler(service, handler)) ?? {};
+  const caller = { target, scopeRule, tenant: isShared ? undefined : status.metadata.flow?.tenant };
   const open = new Map<string, StreamRequest>();
   for (const entry of entries.slice(0, from + 1)) {
     const command = decodeCallEntry(entry);

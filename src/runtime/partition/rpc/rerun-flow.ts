@@ -4,6 +4,7 @@
  */
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
+import { owningTenantOf } from "#core/model/security/tenant-of-call";
 import { formatAllows } from "#core/records/formats";
 import { journalWithInput } from "#core/state-machine/given-results";
 import type { PartitionState } from "#core/state-machine/index";
@@ -19,15 +20,29 @@ interface RerunSources {
   readonly format: number;
 }
 
+type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
+
 /**
- * Returns the rerun's limit, cost and group, or undefined if it keeps those of the ended
- * invocation.
+ * Returns the rerun's limit, cost, group and tenant, or undefined if it keeps those of the ended
+ * invocation. A tenant that supplies an input or a step's result confines a backend's call too.
  *
  * @throws ServerError `INVALID_ARGUMENT` if a call with the new input would be refused
  */
 export function findRerunFlowControl(
   state: PartitionState,
-  request: Extract<PartitionRequest, { readonly kind: "restart-invocation" }>,
+  request: Restart,
+  sources: RerunSources,
+): CallFlow | undefined {
+  const flow = readRerunFlow(state, request, sources);
+  const hasChosen = request.isOfTenant && (request.input ?? request.given) !== undefined;
+  if (!hasChosen || !formatAllows(sources.format, "tenant-calls")) return flow;
+  const metadata = state.invocations.get(request.invocationId)?.metadata;
+  return metadata && { cost: [], ...(flow ?? metadata.flow), tenant: owningTenantOf(metadata) };
+}
+
+function readRerunFlow(
+  state: PartitionState,
+  request: Restart,
   { schema, encryption, format }: RerunSources,
 ): CallFlow | undefined {
   const { tokenLimits } = request;
@@ -44,8 +59,8 @@ export function findRerunFlowControl(
   );
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
-  const user = before?.user;
-  const call = { wayIn: "rerun", target, limitKey, tokenLimits, user, ...contents } as const;
+  const owner = { user: before?.user, tenant: before?.tenant };
+  const call = { wayIn: "rerun", target, limitKey, tokenLimits, ...owner, ...contents } as const;
   const { flow, problem } = buildRetentionAndFlow(entry, call, { hasIdempotencyKey: false });
   if (request.input === undefined) return before && { ...before, group: flow?.group };
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);

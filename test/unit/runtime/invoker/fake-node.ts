@@ -125,6 +125,8 @@ export class FakeSchema implements SchemaView {
       revision: 1,
       options: this.options,
       inputRules: [],
+      ...(handler === "mark" && { failureOf: SERVICE.handler }),
+      ...(handler === "markOther" && { failureOf: "other" }),
       output: { contentType: undefined, setContentTypeIfEmpty: false },
     };
   }

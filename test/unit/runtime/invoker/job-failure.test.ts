@@ -61,6 +61,13 @@ test("a job whose onFailure is missing is paused, and not retried", () => {
   expect(node.events).toMatchObject([{ kind: "pause", cause: { failure: { message } } }]);
 });
 
+test.each(["refund", "markOther"])("an error cannot start %s, which is not its job's", (name) => {
+  const events = eventsAfter(marked({ code: 500, metadata: [], onFailure: name }));
+
+  const message = expect.stringContaining("it is not the onFailure of this job");
+  expect(events).toMatchObject([{ kind: "pause", cause: { failure: { message } } }]);
+});
+
 test("a user's text with the mark is an ordinary error", () => {
   const text = marked({ code: 500, metadata: [] });
 

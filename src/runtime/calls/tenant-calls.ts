@@ -1,0 +1,56 @@
+/**
+ * Keeps a call that is made with a tenant's or an end user's token in that tenant. The call stores
+ * its tenant (`CallFlow.tenant`), and passes it on to every call that it makes. The server cannot
+ * tell which names a handler has taken from its input, so it confines all of them.
+ *
+ * `inherited-scope.ts` does so for streams, lists and links, and the state machine for ids.
+ */
+import { hash } from "node:crypto";
+import { MISSING_LIMIT_PART } from "#core/model/flow/limit-scopes";
+import { type InvocationTarget, isEventService } from "#core/model/index";
+import { keyPrefixOfUser } from "#core/model/security/end-user-keys";
+import type { CallingHandler } from "#core/model/services/calling-handler";
+import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
+
+const CONFINED = "a call with a tenant's or an end user's token stays in its scope";
+
+/** Returns the reason why a handler may not call a service in this scope, if there is one. */
+export function findTenantCallProblem(
+  { tenant }: CallingHandler,
+  { service, serviceType, isShared }: ResolvedHandler,
+  scope: string | undefined,
+): string | undefined {
+  if (tenant === undefined || tenant === (scope ?? "")) return undefined;
+  if (scope !== undefined) {
+    return `${CONFINED}. To name another, give the calling service stet.scope = "shared"`;
+  }
+  // A plain service has no state, and the key of an event only orders it.
+  if (serviceType === "service" || isShared || isEventService(service)) return undefined;
+  return (
+    `${CONFINED}, and this key has none. Give ${service} stet.scope = "inherit" if each tenant ` +
+    'has its own, or "shared" if all use the same'
+  );
+}
+
+/** Returns the prefix that separates a tenant's idempotency keys outside its scope. */
+export function keyPrefixOfTenant(
+  { tenant }: CallingHandler,
+  { scope }: Pick<InvocationTarget, "scope">,
+): string | undefined {
+  if (!tenant || scope !== undefined) return undefined;
+  // Nobody can choose a key with a user's prefix, and no user's identity lacks a space.
+  return keyPrefixOfUser(hash("sha256", tenant, "base64url"));
+}
+
+/** Refuses a permit for another tenant's level of a limit that has one for each scope. */
+export function findTenantPermitProblem(
+  { tenant }: CallingHandler,
+  path: string,
+  schema: SchemaView,
+): string | undefined {
+  if (tenant === undefined) return undefined;
+  const [first = "", second = tenant] = path.split("/");
+  const isOwn = second === tenant || second === MISSING_LIMIT_PART;
+  if (isOwn || !schema.limitNames?.().scoped.has(first)) return undefined;
+  return `${CONFINED}, and this level is another tenant's`;
+}

@@ -1,0 +1,336 @@
+/** Services without tenants do whatever a tenant's input says, and reach only that tenant's data. */
+import { createHash } from "node:crypto";
+import * as restate from "@restatedev/restate-sdk";
+import { beforeAll, expect, test } from "vitest";
+import { perFile } from "#fixtures/per-file";
+import { exchange, PATIENTLY } from "#fixtures/webhooks";
+import * as stet from "#libraries/handlers/index";
+import type { Shop } from "./shop.ts";
+
+const serde = restate.serde.json as restate.Serde<unknown>;
+const PRIVATE = { options: { ingressPrivate: true } };
+/** What handlers have sent outside Stet, by the name in their input. */
+const told = perFile(new Map<string, string>());
+
+interface Call {
+  readonly service: string;
+  readonly method: string;
+  readonly parameter?: unknown;
+  readonly key?: string;
+  readonly scope?: string;
+  readonly idempotencyKey?: string;
+}
+
+const generic = (call: Call) => ({ parameter: null, ...call, inputSerde: serde });
+const relay = (context: restate.Context, call: Call) =>
+  context.genericCall({ ...generic(call), outputSerde: serde });
+
+async function wait(context: restate.Context, name: string) {
+  const { id, promise } = context.awakeable<string>();
+  await context.run("tell", () => void told.set(name, id));
+  return await promise;
+}
+
+const open = stet.service({
+  name: "Open",
+  scope: "none",
+  handlers: {
+    relay: (context, call: Call) => relay(context, call),
+    later: (context, call: Call) =>
+      context.genericSend({ ...generic(call), delay: 1 }).invocationId,
+    /** Tells the outcome of a call. */
+    async tell(context, { name, call }: { name: string; call: Call }) {
+      const outcome = await relay(context, call).catch(({ code }) => code);
+      await context.run("tell", () => void told.set(name, JSON.stringify(outcome)));
+    },
+    fail: stet.handler(
+      {
+        onFailure: async (context, call: Call) => {
+          const outcome = await relay(context, call).catch(({ code }) => code);
+          await context.run("tell", () => void told.set("onFailure", JSON.stringify(outcome)));
+        },
+      },
+      async (_context, _call: Call) => Promise.reject(new restate.TerminalError("failed")),
+    ),
+    echo: async (_context, text: string) => text,
+    wait: (context, name: string) => wait(context, name),
+    hidden: stet.handler(PRIVATE, (context, name: string) => wait(context, name)),
+    joined: stet.handler({ singleton: "join" }, (context, name: string) => wait(context, name)),
+    alone: stet.handler({ singleton: "refuse" }, (context, name: string) => wait(context, name)),
+    attach: (context, id: string) => context.attach(id as restate.InvocationId),
+    cancel: async (context, id: string) => context.cancel(id as restate.InvocationId),
+    resolve: async (context, [id, value]: [string, string]) => context.resolveAwakeable(id, value),
+  },
+});
+
+const texts = (name: string, scope: "none" | "inherit" | "shared") =>
+  stet.object({
+    name,
+    scope,
+    state: stet.state<{ text: string }>(),
+    index: ["text"],
+    handlers: {
+      put: async (context, text: string) => context.set("text", text),
+      get: (context) => context.get("text"),
+      relay: (context, call: Call) => relay(context, call),
+    },
+  });
+
+const budgets = ["100/1mo"];
+const metered = restate.service({
+  name: "Metered",
+  metadata: {
+    "stet.rules": JSON.stringify(
+      ["model", "model/*", "mail/*"].map((pattern) => ({ pattern, budgets })),
+    ),
+  },
+  handlers: {
+    ask: restate.handlers.handler({ metadata: { "stet.limit": "model/{scope}" } }, async () => 1),
+    mail: restate.handlers.handler({ metadata: { "stet.limit": "mail/{$.to}" } }, async () => 1),
+  },
+});
+
+export const OPEN_SERVICES = [
+  ...[open, metered],
+  ...[texts("Plain", "none"), texts("Heir", "inherit"), texts("Common", "shared")],
+];
+
+export function testConfinement(getShop: () => Shop): void {
+  let shop: Shop;
+  /** Each client is a token and the scope in which it calls. */
+  type Client = readonly [token: string, scope?: string];
+  let backend: Client;
+  let acme: Client;
+  let beta: Client;
+  let betaUser: Client;
+  let unscopedUser: Client;
+
+  const post = ([token, scope]: Client, route: string, input?: unknown, headers = {}) =>
+    shop.post(token, `/restate/${scope ? `scope/${scope}/` : ""}${route}`, input, headers);
+  /** Resolves with the result, or with the status of the failure. */
+  const call = async (client: Client, target: string, input?: unknown) => {
+    const { status, json } = await post(client, `call/${target}`, input);
+    return status === 200 ? json : status;
+  };
+  const ask = (client: Client, given: Call) => call(client, "Open/relay", given);
+  const through = (parameter: Call): Call => ({ service: "Open", method: "relay", parameter });
+  const stream = (key: string, method: string, parameter: unknown): Call => ({
+    ...{ service: "stet.streams", key, method, parameter },
+  });
+  const read = (key: string) => stream(key, "read", { wait: false });
+  const heard = async (name: string) => {
+    await expect.poll(() => told.has(name), PATIENTLY).toBe(true);
+    return told.get(name) as string;
+  };
+  const startWaiting = async (client: Client, name: string) => {
+    const { json } = await post(client, "send/Open/wait", name);
+    return { id: json.invocationId as string, awakeable: await heard(name) };
+  };
+  const leftOf = async (limit: string) => {
+    const parameter = { limit };
+    const found = await ask(backend, { service: "stet.limits", method: "budgets", parameter });
+    return found.budgets.find(({ level }: { level: string }) => level === limit).left;
+  };
+
+  beforeAll(async () => {
+    shop = getShop();
+    const create = (name: string, limits?: object) =>
+      shop.cluster.createToken({ name, roles: ["caller"], limits });
+    backend = [await create("whole-backend")];
+    const login = async (body: object) => (await shop.post(backend[0], "/stet.tokens", body)).json;
+    acme = [await create("acme-app", { scopes: ["acme"] }), "acme"];
+    beta = [await create("beta-app", { scopes: ["beta"] }), "beta"];
+    betaUser = [(await login({ scope: "beta", user: "ada" })).token, "beta"];
+    unscopedUser = [(await login({ user: "ada" })).token];
+    await ask(backend, stream("@acme/users/ada/1", "append", "of acme"));
+    await ask(backend, stream("import/7", "append", "of the backend"));
+  });
+
+  test("a stream's name is one of the tenant, also in the handlers that it calls", async () => {
+    for (const client of [beta, betaUser]) {
+      for (const key of ["@acme/users/ada/1", "import/7"]) {
+        expect(await ask(client, read(key)), key).toBe(404);
+        expect(await ask(client, through(through(read(key)))), key).toBe(404);
+      }
+      expect(await ask(client, { ...read("users/ada/1"), scope: "acme" })).toBe(400);
+    }
+    await ask(betaUser, through(stream("users/ada/1", "append", "of beta")));
+
+    expect([
+      await ask(beta, read("users/ada/1")),
+      await ask(backend, read("@beta/users/ada/1")),
+      await ask(acme, read("users/ada/1")),
+      await ask([backend[0], "beta"], read("import/7")),
+    ]).toMatchObject(
+      ["of beta", "of beta", "of acme", "of the backend"].map((text) => ({ messages: [text] })),
+    );
+  });
+
+  test("a user without a tenant stays outside all scopes", async () => {
+    expect([
+      await ask(unscopedUser, read("@acme/users/ada/1")),
+      await ask(
+        unscopedUser,
+        through({ service: "Plain", key: "k", method: "get", scope: "acme" }),
+      ),
+      await ask(unscopedUser, { service: "Plain", key: "none", method: "get" }),
+      await ask(unscopedUser, read("import/7")),
+    ]).toMatchObject([400, 400, null, { messages: ["of the backend"] }]);
+  });
+
+  test("a delayed call, onFailure and a rerun stay in the tenant", async () => {
+    const secret = read("@acme/users/ada/1");
+    const tell = (name: string) => ({ name, call: secret });
+    const rerun = async (token: string, client: Client, name: string) => {
+      const first = { name: "first", call: read("none") };
+      const { invocationId: id } = (await post(client, "send/Open/tell", first)).json;
+      await shop.get(shop.root, `/restate/attach/${id}`);
+      const url = `${shop.cluster.node.admin}/stet/invocations/${id}/rerun`;
+      await exchange("POST", url, { input: tell(name) }, shop.cluster.as(token));
+    };
+    const operator = { name: "beta-support", roles: ["operator"], limits: { scopes: ["beta"] } };
+
+    await call(beta, "Open/later", { service: "Open", method: "tell", parameter: tell("later") });
+    await call(beta, "Open/fail", secret);
+    await rerun(shop.root, beta, "rerun");
+    await rerun(await shop.cluster.createToken(operator), [backend[0], "beta"], "own rerun");
+
+    for (const name of ["later", "onFailure", "rerun", "own rerun"])
+      expect(await heard(name), name).toBe("404");
+  });
+
+  test("objects are the tenant's own, or those of a shared service", async () => {
+    for (const service of ["Plain", "Heir", "Common"]) {
+      await call(backend, `${service}/k/put`, "of the backend");
+      await call(acme, `${service}/k/put`, "of acme");
+      await call(beta, `${service}/k/put`, "of beta");
+    }
+    const get = (service: string, more = {}) => ({ service, key: "k", method: "get", ...more });
+
+    expect([
+      await ask(beta, get("Plain", { scope: "acme" })),
+      await ask(beta, get("Common", { scope: "acme" })),
+      await ask(beta, get("Plain", { scope: "beta" })),
+      await ask(beta, through(get("Heir"))),
+      await ask(beta, get("Common")),
+      await ask(beta, get("Common", { method: "relay", parameter: get("Plain") })),
+      await ask([backend[0], "beta"], get("Plain")),
+    ]).toEqual([400, 400, "of beta", "of beta", ...Array(3).fill("of the backend")]);
+    expect((await post(beta, "call/Open/relay", get("Plain"))).json).toMatchObject({
+      code: 400,
+      message: expect.stringMatching(/"inherit".*"shared"/),
+    });
+  });
+
+  test("a list has the tenant's objects, also in a handler without a scope", async () => {
+    const list = (query: object) => {
+      const parameter = { service: "Heir", ...query };
+      return ask(beta, through({ service: "stet.objects", method: "list", parameter }));
+    };
+
+    expect(await list({})).toMatchObject({ objects: [{ scope: "beta", key: "k" }] });
+    for (const query of [{ scope: "acme" }, { scope: "" }, { all_scopes: true }])
+      expect(await list(query)).toBe(400);
+  });
+
+  test("tenants have their own idempotency keys and groups at a plain service", async () => {
+    const echo = (client: Client, parameter: string) =>
+      ask(client, { service: "Open", method: "echo", parameter, idempotencyKey: "once" });
+    const join = (client: Client, parameter: string) =>
+      call(client, "Open/later", { service: "Open", method: "joined", parameter });
+
+    const first = [await echo(backend, "a"), await echo(acme, "b"), await echo(beta, "c")];
+    await join(acme, "acme's run");
+    await join(beta, "beta's run");
+
+    expect([...first, await echo(betaUser, "again")]).toEqual(["a", "b", "c", "c"]);
+    expect(await heard("acme's run")).not.toBe(await heard("beta's run"));
+  });
+
+  test("an id reaches only the tenant's invocations, and those that it has started", async () => {
+    const others = [await startWaiting(acme, "of acme"), await startWaiting(backend, "backend's")];
+    const started = { service: "Open", method: "wait", parameter: "of beta" };
+    const own = { id: await call(beta, "Open/later", started), awakeable: await heard("of beta") };
+    const useLink = async (awakeable: string, value: string) => {
+      const parameter = { awakeable, value };
+      const { path } = await ask(beta, { service: "stet.links", method: "resolve", parameter });
+      return (await shop.answer(path)).status;
+    };
+
+    for (const { id, awakeable } of others) {
+      await call(beta, "Open/resolve", [awakeable, "forged"]);
+      await call(beta, "Open/cancel", id);
+      // The attach follows the signals through the outbox, so they have arrived when it ends.
+      expect([await call(beta, "Open/attach", id), await useLink(awakeable, "forged")]).toEqual([
+        404, 404,
+      ]);
+      await call(backend, "Open/resolve", [awakeable, "real"]);
+      expect(await call(backend, "Open/attach", id)).toBe("real");
+    }
+    expect(await useLink(own.awakeable, "own")).toBe(200);
+    expect(await call(beta, "Open/attach", own.id)).toBe("own");
+    const inScope = await startWaiting([backend[0], "beta"], "in beta");
+    await call(beta, "Open/resolve", [inScope.awakeable, "own"]);
+    expect(await call(beta, "Open/attach", inScope.id)).toBe("own");
+  });
+
+  test("a link to a workflow, a permit and a budget name no other tenant", async () => {
+    const limits = (method: string, limit: string) =>
+      ask(beta, through({ service: "stet.limits", method, parameter: { limit } }));
+    const parameter = { workflow: "Order", key: "7", scope: "acme" };
+
+    expect([
+      await ask(beta, { service: "stet.links", method: "result", parameter }),
+      await limits("acquire", "model/acme"),
+      await limits("budgets", "model/acme"),
+      await limits("acquire", "model/beta"),
+      await limits("acquire", "mail/ada"),
+    ]).toMatchObject([400, 400, 400, ...Array(2).fill({ permit: expect.any(String) })]);
+  });
+
+  test("a tenant named like a limit does not count against it", async () => {
+    const before = [await leftOf("model"), await leftOf("model/acme")];
+    const client: Client = [backend[0], "model"];
+
+    await post(client, "call/Open/echo", "", { "x-restate-limit-key": "acme" });
+    expect([await leftOf("model"), await leftOf("model/acme")]).toEqual(before);
+    await call(client, "Metered/ask");
+    expect([await leftOf("model"), await leftOf("model/model")]).toEqual([before[0] - 1, 99]);
+  });
+
+  test("a user named like the hash of another's name has a budget of their own", async () => {
+    const hash = createHash("sha256").update("ada@example.com").digest("hex").slice(0, 32);
+
+    for (const to of ["ada@example.com", hash, hash]) await call(backend, "Metered/mail", { to });
+
+    expect(await leftOf(`mail/${hash}`)).toBe(99);
+  });
+
+  test("a refusing singleton names the unfinished call only to the backend", async () => {
+    const { invocationId } = (await post(beta, "send/Open/alone", "first")).json;
+    await heard("first");
+    const refusalOf = async (client: Client) => (await post(client, "call/Open/alone", "")).json;
+
+    const message = "another call of this group is unfinished (stet.singleton)";
+    expect(await refusalOf(betaUser)).toMatchObject({ code: 409, message });
+    expect((await refusalOf([backend[0], "beta"])).message).toBe(`${message}: ${invocationId}`);
+  });
+
+  test("gRPC cancels no call of a private handler", async () => {
+    const hidden = { service: "Open", method: "hidden", parameter: "hidden" };
+    const id = await call(backend, "Open/later", hidden);
+    await heard("hidden");
+
+    expect(await shop.grpc(backend[0], "Cancel", { invocation_id: id })).toMatchObject({
+      details: expect.stringContaining("not public"),
+    });
+  });
+
+  test("a call without a scope learns how to define a service without tenants", async () => {
+    const remedy = expect.stringContaining('scope: "none" (in Python, scope="none")');
+    const who = { service: "Support", method: "who" };
+
+    expect((await post(backend, "call/Support/who")).json.message).toEqual(remedy);
+    expect((await post(backend, "call/Open/relay", who)).json.message).toEqual(remedy);
+  });
+}
