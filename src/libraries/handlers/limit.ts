@@ -101,6 +101,8 @@ export interface LimitLevel<Unit extends string = string, Key = string> {
   readonly name: string;
   readonly units: readonly Unit[];
   readonly keys: readonly Key[];
+  /** True if the last key is that of `eachKey`, and no tenant. */
+  readonly endsInKey?: boolean;
 }
 
 /** A limit that needs no key, or one whose keys have the type `Key`. */
@@ -157,7 +159,7 @@ export function limit(name: string, given: object = {}): Limit {
     hasTenants: each !== undefined,
     needsKey: eachKey !== undefined,
     of(...keys) {
-      if (keys.length === levels.length - 1) return { name, units, keys };
+      if (keys.length === levels.length - 1) return { name, units, keys, endsInKey: !!eachKey };
       throw new TypeError(`${name}.of() takes one text for each of the options each and eachKey`);
     },
   };

@@ -5,7 +5,7 @@ import {
   TerminalError,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
-import { asLimitComponent } from "#core/model/flow/call-template";
+import { asLimitComponent, valueAsLimitComponent } from "#core/model/flow/call-template";
 import { type Budget, type BudgetJson, budgetOf, lowestBudget } from "#libraries/client/budget";
 import { JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
@@ -172,7 +172,11 @@ function pathOf(context: Context, limit: SelectedLimit): string {
   requirePublished(limit);
   const keys = keysOf(limit, () => context.request().scope ?? "");
   if (keys.every((key) => typeof key === "string" && key !== "")) {
-    return [limit.name, ...keys.map(asLimitComponent)].join("/");
+    const keyAt = "keys" in limit && limit.endsInKey ? keys.length - 1 : undefined;
+    const parts = keys.map((key, at) =>
+      at === keyAt ? valueAsLimitComponent(key) : asLimitComponent(key),
+    );
+    return [limit.name, ...parts].join("/");
   }
   const problem = "keys" in limit ? "a key is empty or no text" : "this call has no scope";
   const message = `The limit ${limit.name} counts each tenant or key, and ${problem}`;

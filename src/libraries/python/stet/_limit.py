@@ -134,6 +134,8 @@ class Limit(Generic[Unit]):
     units: tuple[Unit, ...]
     has_tenants: bool = False
     keys: tuple[str, ...] | None = None
+    #: The last key is that of `each_key`, and no tenant.
+    ends_in_key: bool = False
 
     def of(self, tenant: str) -> Limit[Unit]:
         """Selects the counters of another tenant than the handler's."""
@@ -156,7 +158,7 @@ class KeyedLimit(Generic[Unit, *Keys]):
             problem = "takes one string for each of the options each and each_key"
             raise TypeError(f"{self.name}.of() {problem}")
         texts: Any = keys
-        return Limit(self.name, self.units, keys=texts)
+        return Limit(self.name, self.units, keys=texts, ends_in_key=True)
 
 
 #: The rules of each limit in this process. A later limit of the same name replaces the earlier.

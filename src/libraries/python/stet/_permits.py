@@ -4,6 +4,7 @@ import hashlib
 import json
 import logging
 import math
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -35,6 +36,7 @@ _REFUSAL_KEY = "stet-refusal"
 #: With this header, Stet names the open permits that a spent budget has not paid for again.
 _REFUSED_HEADER = "stet-refused-permits"
 _HASH_DIGITS = 32
+_HASH = re.compile(r"[0-9a-f]{32}")
 _logger = logging.getLogger("stet")
 _logger.addFilter(restate.RestateLoggingFilter())
 
@@ -191,14 +193,16 @@ def path_of(context: restate.Context, limit: Limit[Any]) -> str:
     require_published(limit)
     keys = keys_of(limit, lambda: context.request().scope or "")
     if all(isinstance(key, str) and key for key in keys):
-        return "/".join([limit.name, *map(_as_path_part, keys)])
+        key_at = len(keys) - 1 if limit.ends_in_key else None
+        parts = [_as_path_part(key, may_be_hash=at != key_at) for at, key in enumerate(keys)]
+        return "/".join([limit.name, *parts])
     problem = "this call has no scope" if limit.keys is None else "a key is empty or no string"
     raise TerminalError(f"The limit {limit.name} counts each tenant or key, and {problem}", 400)
 
 
-def _as_path_part(key: str) -> str:
+def _as_path_part(key: str, *, may_be_hash: bool) -> str:
     """Hashes a key as Stet does, which replaces half of a surrogate pair with U+FFFD."""
-    if PATH_PART.fullmatch(key):
+    if PATH_PART.fullmatch(key) and (may_be_hash or not _HASH.fullmatch(key)):
         return key
     text = key.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     return hashlib.sha256(text.encode()).hexdigest()[:_HASH_DIGITS]

@@ -113,6 +113,18 @@ def test_a_key_is_hashed_as_stet_hashes_it(stet_server: Server) -> None:
     assert play(stet_server, script).result() == [2, 4, 4]
 
 
+def test_a_key_that_looks_like_a_hash_counts_alone(stet_server: Server) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        named = users.of(ctx.tenant, "ö@example.com")
+        level = await ctx.budget(named, "calls")
+        assert level is not None
+        await ctx.step("mail", lambda: 1, limit=users.of(ctx.tenant, level.level.split("/")[-1]))
+        after = await ctx.budget(named, "calls")
+        return after and after.left
+
+    assert play(stet_server, script).result() == 5
+
+
 @pytest.mark.parametrize("retries", [{}, {"max_attempts": 2}], ids=["attempt", "recorded"])
 def test_a_429_holds_all_tenants_back(stet_server: Server, retries: dict[str, Any]) -> None:
     class BusyError(Exception):
