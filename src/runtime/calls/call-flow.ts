@@ -25,6 +25,7 @@ import {
   PRIORITY_HEADER,
   UNREADABLE_COST,
 } from "#core/model/index";
+import type { LimitNames } from "#runtime/schema/types";
 
 /**
  * Called when a template in a handler's metadata finds no value. `detail` contains no user data.
@@ -47,7 +48,7 @@ export interface HandlerFlowContext {
   /** Whether the cluster has enabled the data format feature `tenant-calls`. */
   allowsTenants(): boolean;
   /** The names of the limits that registered services use. */
-  readonly limitNames?: ReadonlySet<string> | undefined;
+  readonly limitNames?: LimitNames | undefined;
   readonly reportUnreadable: TemplateFailureReporter;
 }
 
@@ -94,7 +95,8 @@ export function findScopeLevel(
   source: HandlerFlowContext,
   scope: string | undefined,
 ): string | undefined {
-  const isTaken = scope !== undefined && source.limitNames?.has(scope) && source.allowsTenants();
+  const isTaken =
+    scope !== undefined && source.limitNames?.all.has(scope) && source.allowsTenants();
   return isTaken ? separateScopeLevel(scope) : undefined;
 }
 
@@ -113,7 +115,9 @@ function readLimit(
   const toComponent = (part: CallTemplate, depth: number): string => {
     const text = part.map(fill).join("");
     const isChosen = part.some((each) => typeof each !== "string" && each.kind !== "scope");
-    if (isChosen && source.allowsTenants()) return valueAsLimitComponent(text);
+    // A tenant's name stays as it is, since `{scope}` has to give the same level.
+    const isTenant = depth === 1 && source.limitNames?.perTenant.has(String(parts[0]?.[0]));
+    if (isChosen && !isTenant && source.allowsTenants()) return valueAsLimitComponent(text);
     const isScope = depth === 0 && part.length === 1 && typeof part[0] !== "string";
     return (isScope ? findScopeLevel(source, text) : undefined) ?? asLimitComponent(text);
   };

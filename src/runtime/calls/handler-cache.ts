@@ -116,7 +116,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     allowsFlow: view.allowsFlow ?? (() => true),
     allowsWaits: view.allowsWaits ?? (() => true),
     allowsTenants: view.allowsTenants ?? (() => true),
-    limitNames: view.limitNames?.().all,
+    limitNames: view.limitNames?.(),
     reportUnreadable: templateFailureReporter(view, resolved),
     plainTarget: {
       serviceType: resolved.serviceType,

@@ -53,9 +53,16 @@ export function findLimitNames(
   bounds: readonly AppBound[],
 ): LimitNames {
   const { scoped } = findLimitScopes(services, bounds);
-  const named = services.flatMap(ofHandlers).map(({ first }) => first);
-  const all = new Set([...scoped, ...named, ...bounds.map(({ pattern }) => pattern)]);
-  return { all, scoped: new Set(scoped) };
+  const used = services.flatMap(ofHandlers);
+  const perTenant = [...used, ...services.flatMap(ofRules)]
+    .filter(({ second }) => second === "scope" || second === "scoped")
+    .map(({ first }) => first);
+  const others = [...used.map(({ first }) => first), ...bounds.map(({ pattern }) => pattern)];
+  return {
+    all: new Set([...perTenant, ...others]),
+    scoped: new Set(scoped),
+    perTenant: new Set(perTenant),
+  };
 }
 
 function ofHandlers(service: StoredService): readonly NamedLimit[] {

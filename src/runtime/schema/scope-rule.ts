@@ -84,7 +84,8 @@ export function lacksScope(
 /** The libraries require a scope by default, which surprises an app without tenants. */
 export function adviceWithoutTenants({ libraryOrder }: ResolvedHandler): string {
   if (libraryOrder === undefined) return "";
-  return '. If the app has no tenants, define the service with scope: "none" (in Python, scope="none")';
+  const option = 'scope: "none" (in Python, scope="none")';
+  return `. If the app has no tenants, define the service with ${option}`;
 }
 
 /** Returns the reason for refusing a request without a scope. */

@@ -197,4 +197,6 @@ export interface LimitNames {
   readonly all: ReadonlySet<string>;
   /** The limits whose second part is always the scope of the call. */
   readonly scoped: ReadonlySet<string>;
+  /** The limits whose second part is a scope, though some handlers may take it from their input. */
+  readonly perTenant: ReadonlySet<string>;
 }

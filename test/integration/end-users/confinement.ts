@@ -1,13 +1,14 @@
-/** Services without tenants do whatever a tenant's input says, and reach only that tenant's data. */
+/** Services without tenants do whatever a tenant's input says, and reach only its data. */
 import { createHash } from "node:crypto";
 import * as restate from "@restatedev/restate-sdk";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test, vi } from "vitest";
 import { perFile } from "#fixtures/per-file";
 import { exchange, PATIENTLY } from "#fixtures/webhooks";
 import * as stet from "#libraries/handlers/index";
 import type { Shop } from "./shop.ts";
 
 const serde = restate.serde.json as restate.Serde<unknown>;
+const EMPTY = { messages: [] };
 const PRIVATE = { options: { ingressPrivate: true } };
 /** What handlers have sent outside Stet, by the name in their input. */
 const told = perFile(new Map<string, string>());
@@ -31,6 +32,8 @@ async function wait(context: restate.Context, name: string) {
   return await promise;
 }
 
+const mail = stet.limit("mail", { eachKey: {} });
+
 const open = stet.service({
   name: "Open",
   scope: "none",
@@ -51,6 +54,14 @@ const open = stet.service({
         },
       },
       async (_context, _call: Call) => Promise.reject(new restate.TerminalError("failed")),
+    ),
+    mail: (context, to: string) => context.step("mail", () => 1, { limit: mail.of(to) }),
+    batched: stet.handler(
+      { batch: { max: 2, maxWait: { minutes: 1 } } },
+      async (context, calls: Call[]) => {
+        const outcome = await relay(context, calls.at(-1) as Call);
+        return calls.map(() => outcome);
+      },
     ),
     echo: async (_context, text: string) => text,
     wait: (context, name: string) => wait(context, name),
@@ -76,14 +87,8 @@ const texts = (name: string, scope: "none" | "inherit" | "shared") =>
     },
   });
 
-const budgets = ["100/1mo"];
 const metered = restate.service({
   name: "Metered",
-  metadata: {
-    "stet.rules": JSON.stringify(
-      ["model", "model/*", "mail/*"].map((pattern) => ({ pattern, budgets })),
-    ),
-  },
   handlers: {
     ask: restate.handlers.handler({ metadata: { "stet.limit": "model/{scope}" } }, async () => 1),
     mail: restate.handlers.handler({ metadata: { "stet.limit": "mail/{$.to}" } }, async () => 1),
@@ -119,7 +124,7 @@ export function testConfinement(getShop: () => Shop): void {
   });
   const read = (key: string) => stream(key, "read", { wait: false });
   const heard = async (name: string) => {
-    await expect.poll(() => told.has(name), PATIENTLY).toBe(true);
+    await expect.poll(() => [...told.keys()], PATIENTLY).toContain(name);
     return told.get(name) as string;
   };
   const startWaiting = async (client: Client, name: string) => {
@@ -129,7 +134,7 @@ export function testConfinement(getShop: () => Shop): void {
   const leftOf = async (limit: string) => {
     const parameter = { limit };
     const found = await ask(backend, { service: "stet.limits", method: "budgets", parameter });
-    return found.budgets.find(({ level }: { level: string }) => level === limit).left;
+    return found.budgets.find(({ level }: { level: string }) => level === limit)?.left;
   };
 
   beforeAll(async () => {
@@ -142,6 +147,13 @@ export function testConfinement(getShop: () => Shop): void {
     beta = [await create("beta-app", { scopes: ["beta"] }), "beta"];
     betaUser = [(await login({ scope: "beta", user: "ada" })).token, "beta"];
     unscopedUser = [(await login({ user: "ada" })).token];
+    const budgets = ["100/1mo"];
+    const rules = ["model", "model/*", "mail/*"].map((pattern) => ({
+      pattern,
+      limits: { budgets },
+    }));
+    await exchange("PUT", `${shop.cluster.node.admin}/limits/rules`, rules, shop.cluster.as());
+    await vi.waitUntil(async () => (await leftOf("model")) === 100, PATIENTLY);
     await ask(backend, stream("@acme/users/ada/1", "append", "of acme"));
     await ask(backend, stream("import/7", "append", "of the backend"));
   });
@@ -149,8 +161,8 @@ export function testConfinement(getShop: () => Shop): void {
   test("a stream's name is one of the tenant, also in the handlers that it calls", async () => {
     for (const client of [beta, betaUser]) {
       for (const key of ["@acme/users/ada/1", "import/7"]) {
-        expect(await ask(client, read(key)), key).toBe(404);
-        expect(await ask(client, through(through(read(key)))), key).toBe(404);
+        expect(await ask(client, read(key)), key).toMatchObject(EMPTY);
+        expect(await ask(client, through(through(read(key)))), key).toMatchObject(EMPTY);
       }
       expect(await ask(client, { ...read("users/ada/1"), scope: "acme" })).toBe(400);
     }
@@ -186,9 +198,14 @@ export function testConfinement(getShop: () => Shop): void {
       const { invocationId: id } = (await post(client, "send/Open/tell", first)).json;
       await shop.get(shop.root, `/restate/attach/${id}`);
       const url = `${shop.cluster.node.admin}/stet/invocations/${id}/rerun`;
-      await exchange("POST", url, { input: tell(name) }, shop.cluster.as(token));
+      const answer = await exchange("POST", url, { input: tell(name) }, shop.cluster.as(token));
+      expect(answer.status, JSON.stringify(answer.json)).toBe(200);
     };
-    const operator = { name: "beta-support", roles: ["operator"], limits: { scopes: ["beta"] } };
+    const operator = {
+      name: "beta-support",
+      roles: ["operator", "caller"],
+      limits: { scopes: ["beta"] },
+    };
 
     await call(beta, "Open/later", { service: "Open", method: "tell", parameter: tell("later") });
     await call(beta, "Open/fail", secret);
@@ -196,7 +213,13 @@ export function testConfinement(getShop: () => Shop): void {
     await rerun(await shop.cluster.createToken(operator), [backend[0], "beta"], "own rerun");
 
     for (const name of ["later", "onFailure", "rerun", "own rerun"])
-      expect(await heard(name), name).toBe("404");
+      expect(JSON.parse(await heard(name)), name).toMatchObject(EMPTY);
+  });
+
+  test("a batch stays in the tenant, also if a backend's call came first", async () => {
+    await post([backend[0], "beta"], "send/Open/batched", [read("none")]);
+
+    expect(await call(beta, "Open/batched", [read("import/7")])).toMatchObject([EMPTY]);
   });
 
   test("objects are the tenant's own, or those of a shared service", async () => {
@@ -285,7 +308,7 @@ export function testConfinement(getShop: () => Shop): void {
       await limits("budgets", "model/acme"),
       await limits("acquire", "model/beta"),
       await limits("acquire", "mail/ada"),
-    ]).toMatchObject([400, 400, 400, ...Array(2).fill({ permit: expect.any(String) })]);
+    ]).toMatchObject([400, 400, 400, ...Array(2).fill(expect.stringMatching(/^inv_/))]);
   });
 
   test("a tenant named like a limit does not count against it", async () => {
@@ -302,8 +325,10 @@ export function testConfinement(getShop: () => Shop): void {
     const hash = createHash("sha256").update("ada@example.com").digest("hex").slice(0, 32);
 
     for (const to of ["ada@example.com", hash, hash]) await call(backend, "Metered/mail", { to });
+    await call(backend, "Open/mail", hash);
 
-    expect(await leftOf(`mail/${hash}`)).toBe(99);
+    const ofHash = createHash("sha256").update(hash).digest("hex").slice(0, 32);
+    expect([await leftOf(`mail/${hash}`), await leftOf(`mail/${ofHash}`)]).toEqual([99, 97]);
   });
 
   test("a refusing singleton names the unfinished call only to the backend", async () => {

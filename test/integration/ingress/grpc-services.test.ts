@@ -11,6 +11,7 @@ import { ServerError } from "#core/errors/index";
 import { formatAwakeableId, mintInvocationId } from "#core/model/index";
 import { handlerOf } from "../../unit/api/ingress/support.ts";
 import { SERVICE } from "../../unit/runtime/invoker/fake-node.ts";
+import { stub } from "../../unit/stub.ts";
 import { TestIngress } from "./support.ts";
 import { call, decoder, encoder, type Fields, INGRESS } from "./typed-client.ts";
 
@@ -96,6 +97,7 @@ describe("earlier calls", () => {
   test("are cancelled, and their awakeables completed", async () => {
     const { partitions, client } = await start();
     partitions.reply = () => ({ kind: "done" });
+    partitions.progress = async () => stub({ target: { service: "Echo", handler: "echo" } });
     const awakeable_id = formatAwakeableId(ID, 17);
 
     await call(client, INGRESS, "Cancel", { invocation_id: ID });

@@ -28,7 +28,11 @@ export function outcomeOfJobFailure(
   if (job.onFailure === undefined) return { kind: "job-failed", failure };
   const { service, key = "", scope } = context.target;
   const request = {
-    ...{ service, handler: job.onFailure, key, scope, headers: [] },
+    service,
+    handler: job.onFailure,
+    key,
+    scope,
+    headers: [],
     parameter: Buffer.from(text.slice(end + 1), job.isBase64 ? "base64" : "utf8"),
     idempotencyKey: undefined,
     limitKey: undefined,

@@ -1,8 +1,9 @@
-/** The ingress requires tokens, and some calls come from end users. `refunds.ts` has its scene. */
+/** The ingress requires tokens, and some calls come from end users. See the two scenes. */
 import type { Feature } from "../feature.ts";
 import { type Call, targetOf } from "../job.ts";
 import { askAs } from "../log-in.ts";
 import type { Run } from "../run.ts";
+import { OPEN_SERVICE } from "./open-service.ts";
 import { refundsOf } from "./refunds.ts";
 
 export const END_USERS: Feature = {
@@ -12,8 +13,14 @@ export const END_USERS: Feature = {
     ...{ oneIn: 3, excludes: ["way in", "limit keys", "priorities"] },
     apply: (job, random) => (job.user = random.pick(["ada", "bob"])),
   },
-  prepare: (plan) => plan.addHandler("Refunds", "ask"),
-  handlers: (run) => ({ "Refunds/ask": (attempt, name) => refundsOf(run).handle(attempt, name) }),
+  prepare(plan) {
+    plan.addHandler("Refunds", "ask");
+    OPEN_SERVICE.prepare(plan);
+  },
+  handlers: (run) => ({
+    "Refunds/ask": (attempt, name) => refundsOf(run).handle(attempt, name),
+    ...OPEN_SERVICE.handlers,
+  }),
   async setUp(run) {
     await createToken(run, "admin", { roles: ["admin"] });
     run.token = await createToken(run, "backend", { roles: ["caller"] });
@@ -21,9 +28,12 @@ export const END_USERS: Feature = {
     refundsOf(run).forgerToken = await createToken(run, "forger", { roles: ["caller"], limits });
   },
   onAccepted: pry,
-  traffic: (run) => refundsOf(run).begin(),
+  async traffic(run) {
+    await Promise.all([refundsOf(run).begin(), OPEN_SERVICE.play(run, "traffic")]);
+  },
   async probe(run) {
     await refundsOf(run).finish();
+    await run.settle(OPEN_SERVICE.play(run, "probe"), "the calls of the open service end");
     await run.settle(Promise.all(run.callsWith("end users").map((call) => pry(run, call))));
   },
 };

@@ -1,0 +1,153 @@
+// What a tenant's call stores, and when. `integration/end-users/confinement.ts` has real tokens.
+import { expect, test } from "vitest";
+import { assertPresent } from "#base/assert";
+import { shortHexHashOf } from "#core/model/flow/call-template";
+import { eventServiceOf, type ManifestService } from "#core/model/index";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
+import { TestPartition } from "#fixtures/partition";
+import { END, invoke, local, output, target } from "#fixtures/partition-commands";
+import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
+import { findHandler } from "#runtime/calls/handler-cache";
+import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
+import { findTenantCallProblem } from "#runtime/calls/tenant-calls";
+import { CallResolver } from "#runtime/invoker/execution/call-resolver";
+import { SchemaRegistry } from "#runtime/schema/index";
+import { admitCall, buildCallCommand } from "#runtime/submit/enter-call";
+import {
+  isLimitedToScopes,
+  type TokenRestrictions,
+} from "#security/permissions/token-restrictions";
+import {
+  CountingRandom,
+  FakeClock,
+  MemoryDocuments,
+  SILENT_LOGGER,
+} from "../../../integration/admin/admin-harness.ts";
+import { stub } from "../../stub.ts";
+
+const sources = { clock: new FakeClock(), random: new CountingRandom() };
+const features = ALL_FLOW_FEATURES;
+const HEX = "0123456789abcdef".repeat(2);
+const OF_ACME = { target: { service: "Caller", handler: "run", scope: "acme" }, tenant: "acme" };
+const LIMITS = {
+  ...{ model: "model/{scope}", forTenant: "model/{$.id}" },
+  ...{ mail: "mail/{$.id}", own: "{scope}/slow" },
+};
+
+async function register(format = 8) {
+  const registry = await SchemaRegistry.open({
+    ...sources,
+    documents: new MemoryDocuments(),
+    defaults: STANDARD_SCHEMA_DEFAULTS,
+    format: () => format,
+    routingHeaders: [],
+    logger: SILENT_LOGGER,
+  });
+  const handlers = Object.entries(LIMITS).map(([name, limit]) => ({
+    ...{ name, type: undefined, options: {}, metadata: { "stet.limit": limit } },
+  }));
+  const workflow = (name: string, metadata = {}): ManifestService => ({
+    ...{ name, type: "workflow", options: {}, metadata },
+    handlers: [{ name: "run", type: "workflow", options: {} }],
+  });
+  const rules = { "stet.rules": JSON.stringify([{ pattern: "initech", concurrency: 1 }]) };
+  const services: ManifestService[] = [
+    { name: "Service", type: "service", options: {}, metadata: rules, handlers },
+    ...[workflow("Shared", { "stet.scope": "shared" }), workflow("Plain")],
+  ];
+  const versions = { minProtocolVersion: 5, maxProtocolVersion: 7, sdkVersion: "sdk/1" };
+  const connection = { uri: "http://shop/", httpVersion: "h2", additionalHeaders: [] } as const;
+  const discovered = { ...versions, protocolMode: "bidi-stream", services } as const;
+  const choices = { metadata: {}, isForced: true, isBreakingAllowed: true };
+  await registry.registerDeployment({ ...connection, ...choices, discovered }, false);
+  return registry.view();
+}
+
+async function flowOf(format: number, handler: string, scope: string) {
+  const found = findHandler(await register(format), { service: "Service", handler });
+  const entry = assertPresent(found, "it is registered");
+  const entrance = { ...sources, features, limits: { scopes: [scope] } };
+  const admitted = admitCall({ entry, key: undefined, scope, idempotencyKey: undefined }, entrance);
+  const content = {
+    ...{ wayIn: "http", mode: "call", contentType: "application/json" },
+    ...{ payload: Buffer.from(JSON.stringify({ id: HEX })), headers: () => [], startMs: () => {} },
+  };
+  return buildCallCommand(admitted, stub(content), stub(entrance)).request.flow;
+}
+
+test.each([
+  [8, "model", "acme", "acme", undefined, "model/acme"],
+  [8, "model", "model", "model", "@model", "model/model"],
+  [8, "model", "initech", "initech", undefined, "model/initech"],
+  [8, "model", HEX, HEX, undefined, `model/${HEX}`],
+  [8, "forTenant", "acme", "acme", undefined, `model/${HEX}`],
+  [8, "mail", "acme", "acme", undefined, `mail/${shortHexHashOf(HEX)}`],
+  [8, "own", "mail", "mail", "@mail", "@mail/slow"],
+  [7, "own", "mail", undefined, undefined, "mail/slow"],
+  [7, "mail", "acme", undefined, undefined, `mail/${HEX}`],
+])("format %i stores a call of %s in %s", async (format, handler, scope, ...expected) => {
+  const { tenant, scopeLevel, limit } = (await flowOf(format, handler, scope)) ?? {};
+
+  expect([tenant, scopeLevel, limit]).toEqual(expected);
+});
+
+test.each<[TokenRestrictions | undefined, boolean]>([
+  [undefined, false],
+  [{ services: ["Chat"] }, false],
+  [{ scopes: ["acme", "*"] }, false],
+  [{ scopes: ["t-*"] }, true],
+  [{ anyOf: [{ scopes: ["acme"] }, { services: ["Chat"] }] }, false],
+  [{ anyOf: [{ scopes: ["acme"] }, { services: ["Other"] }, { keys: ["other"] }] }, true],
+])("a token with the limits %j is a tenant's: %s", (limits, expected) => {
+  expect(isLimitedToScopes(limits, { service: "Chat", key: "k", scope: "acme" })).toBe(expected);
+});
+
+test("a tenant's handler sends events", () => {
+  const events = { service: eventServiceOf("crm"), serviceType: "virtual-object" };
+
+  expect(findTenantCallProblem(OF_ACME, stub(events), undefined)).toBeUndefined();
+});
+
+test("an attach by name finds the tenant's own call, or the run of a shared workflow", async () => {
+  const schema = await register();
+  const resolver = new CallResolver({ ...sources, schema: () => schema, features });
+  const resolve = (command: object) => resolver.resolve(stub(command), OF_ACME);
+  const attach = (target: object) => resolve({ kind: "attach-invocation", target });
+  const names = { service: "Service", handler: "mail", key: undefined, idempotencyKey: "once" };
+  const named = { kind: "idempotent-request", ...names, scope: undefined } as const;
+  const request = { ...names, key: "", headers: [], parameter: Buffer.from("{}") };
+
+  const sent = resolve({ kind: "one-way-call", request, invokeTimeMs: 0 });
+
+  const targetId = sent.ok && sent.command.kind === "one-way-call" && sent.command.call.calleeId;
+  expect(targetId).not.toBe(invocationIdOfLookupKey(named));
+  expect([
+    attach(named),
+    attach({ kind: "workflow", workflow: "Shared", key: "7" }),
+    attach({ kind: "workflow", workflow: "Shared", key: "7", scope: "beta" }),
+    attach({ kind: "workflow", workflow: "Plain", key: "7" }),
+  ]).toMatchObject([
+    { command: { targetId, tenant: "acme" } },
+    ...[undefined, "acme", "acme"].map((tenant) => ({ command: { tenant } })),
+  ]);
+});
+
+test("a scope with a level of its own waits under the rule for all scopes", async () => {
+  const partition = await TestPartition.open();
+  const rules = [
+    { kind: "limit", pattern: "*", concurrency: 1 },
+    { kind: "limit", pattern: "model", concurrency: 9 },
+  ] as const;
+  await partition.apply({ kind: "update-rules", rules });
+  const [first, second, third] = [local("1"), local("2"), local("3")];
+  const call = { target: target({ scope: "model" }), flow: { cost: [], scopeLevel: "@model" } };
+  for (const id of [first, second, third]) await partition.apply(invoke(id, call));
+  expect(await partition.status(third)).toBe("inboxed");
+
+  await partition.apply({ kind: "kill-invocation", invocationId: second, requestId: undefined });
+  await partition.attempt(first, output(), END);
+
+  expect(await partition.status(third)).toBe("invoked");
+  expect(coordinatorIdOf("@model/ada")).toBe(coordinatorIdOf("model"));
+});
