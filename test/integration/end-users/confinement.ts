@@ -203,7 +203,7 @@ export function testConfinement(getShop: () => Shop): void {
     };
     const operator = {
       name: "beta-support",
-      roles: ["operator", "caller"],
+      roles: ["admin"],
       limits: { scopes: ["beta"] },
     };
 

@@ -50,7 +50,7 @@ async function rerunTwice(run: Run, name: string, send: () => Promise<{ text: st
   for (const count of [1, 2]) {
     await waitFor(run, () => asked.size === count, `run ${count} of ${name} has an id of its own`);
     await run.administer(`PATCH /invocations/${id}/kill`);
-    const step = run.random.pick([undefined, "ask"]);
+    const step = run.random.oneIn(2) ? "ask" : undefined;
     await run.administer(`POST /stet/invocations/${id}/rerun`, { keep_key: true, step });
   }
   await waitFor(run, () => asked.size === 3, `the last run of ${name} has an id of its own`);
