@@ -37,6 +37,8 @@ export interface LinkStatus extends Partial<LinkSearch> {
   readonly scope: string | undefined;
   readonly service: string | undefined;
   readonly key: string | undefined;
+  /** The tenant whose call has started the invocation; see `CallFlow.tenant`. */
+  readonly tenant?: string | undefined;
   /** True if the awakeable or promise was already completed with exactly this result. */
   readonly isRepeat: boolean | undefined;
   /** Time of the latest cancellation that has ended the waits for the awakeable or promise. */
@@ -69,6 +71,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
       isLinked: optional(9, bool),
       checkedLength: optional(10, uint),
       isRerun: optional(11, bool),
+      tenant: optional(12, string),
     }),
     async find(request, { processor }) {
       const { invocationId, digest } = request;
@@ -92,6 +95,7 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRe
         scope,
         service,
         key,
+        tenant: metadata?.flow?.tenant,
         isRepeat,
         cancelledAtMs,
         isRerun: metadata?.restartedFrom === invocationId,
