@@ -1,5 +1,6 @@
 import { decodeEntryDetails } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
+import { JOB_FAILURE_MARK } from "#core/model/job-failure";
 import {
   CONTROL_TYPES,
   controlTypeName,
@@ -29,7 +30,10 @@ export class HandlerMessageDescriber {
     const type = frame.readUInt16BE(0);
     const body = frame.subarray(HEADER_BYTES);
     if (type === CONTROL_TYPES.error) {
-      return { text: `the failure of ${target}`, isStep: false, failure: decodeErrorMessage(body) };
+      const failure = decodeErrorMessage(body);
+      // This message ends a job, so a crash at it matters as much as one at a result.
+      const isStep = failure.stacktrace?.startsWith(JOB_FAILURE_MARK) === true;
+      return { text: `the failure of ${target}`, isStep, failure };
     }
     if (type === CONTROL_TYPES.proposeRunCompletion) {
       const step = this.#steps.get(`${target} ${decodeRunProposal(body).completionId}`) ?? "a step";

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { z } from "zod";
 import * as stet from "#libraries/handlers/index";
 import { connect } from "#libraries/page/index";
-import { TestServer } from "#libraries/testing/index";
+import { everyCrash, TestServer } from "#libraries/testing/index";
 import { defineMiddleware, defineWebhooks } from "./failures-manual.ts";
 
 type Context = stet.Context<string | undefined>;
@@ -312,6 +312,48 @@ test.each<[string, typeof script]>([
 
   expect([state, lost !== undefined, ...seen]).toEqual(["failed", true, "marked"]);
   lost = undefined;
+});
+
+test.each<[object, number]>([
+  [{ errorCode: -32_602 }, 500],
+  [{ errorCode: "ENOENT" }, 500],
+  [{ errorCode: 404, metadata: { row: 7 } }, 404],
+])("a terminal error with %j fails the job with the code %i", async (options, code) => {
+  const { error } = await play("cut", () => Promise.reject(new stet.TerminalError("no", options)));
+
+  expect([error?.code, ...seen]).toEqual([code, "marked"]);
+});
+
+test("a job whose input is too large for onFailure is paused, and does not run again", async () => {
+  script = () => {
+    see("ran");
+    return refuse();
+  };
+  const [headers, body] = [{ "content-type": "application/json" }, `"${'\\"'.repeat(9e6)}"`];
+
+  const sent = await fetch(`${server.baseUrl()}/Jobs/cut/send`, { method: "POST", headers, body });
+  await server.time.advance("3s");
+
+  const status = await client()
+    .invocation((await sent.json()) as { invocationId: string })
+    .status();
+  expect([status.paused, ...seen]).toEqual([true, "ran"]);
+});
+
+test("everyCrash finds what a job does outside steps before it fails", async () => {
+  script = () => {
+    see("mail");
+    return refuse();
+  };
+
+  const checked = everyCrash({ services: [jobs] }, async (own) => {
+    seen = [];
+    const { call } = connect({ url: own.baseUrl() }).service<typeof jobs>("Jobs");
+    await expect(call.three()).rejects.toThrow("refused");
+    expect(seen).toEqual(["mail"]);
+  });
+
+  await expect(checked).rejects.toThrow("Interrupted when the failure of Jobs/three was");
 });
 
 test("a failed item of a fan-out runs the task's onFailure", async () => {

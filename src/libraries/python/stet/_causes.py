@@ -42,5 +42,10 @@ def in_place_of(error: Exception, other: Exception) -> Exception:
     return other.with_traceback(error.__traceback__)
 
 
+def recordable(text: str) -> str:
+    """The SDK cannot write a lone surrogate, which a file's name can contain."""
+    return text.encode(errors="backslashreplace").decode()
+
+
 def _text_of(error: BaseException) -> str:
     return error.message if isinstance(error, RetryableError) else repr(error)

@@ -29,6 +29,7 @@ ON_FAILURE_SUFFIX = "_on_failure"
 #: That handler names its job with this metadata.
 FAILURE_OF_METADATA = "library.failure-of"
 _JOB_FAILURE_MARK = "stet-job-failure"
+_CODE_MAX = 65_535
 _input = contextvars.ContextVar("stet input", default=b"")
 
 
@@ -130,11 +131,14 @@ def _end_job(context: restate.Context, on_failure: str | None) -> None:
     given = _input.get()
 
     def stack_of(failure: Any, encode_input: Callable[[bytes], bytes]) -> str:
-        metadata = [list(each) for each in (failure.metadata or {}).items()]
-        head: dict[str, object] = {"code": failure.code, "metadata": metadata}
+        # An error may have the code of another protocol, such as -32602.
+        is_code = isinstance(failure.code, int) and 0 <= failure.code <= _CODE_MAX
+        code = failure.code if is_code else 500
+        metadata = [[str(key), str(value)] for key, value in (failure.metadata or {}).items()]
+        head: dict[str, object] = {"code": code, "metadata": metadata}
         text = ""
         if on_failure is not None:
-            data = encode_input(_failed_job(context, given, failure.message, failure.code))
+            data = encode_input(_failed_job(context, given, failure.message, code))
             text, is_base64 = _as_text(data)
             head |= {"onFailure": on_failure, "isBase64": is_base64}
         return f"{_JOB_FAILURE_MARK}\n{encode(head).decode()}\n{text}"

@@ -17,7 +17,7 @@ from restate.exceptions import RetryableError
 
 from ._abort import Abort, InterruptedRunError, interruptible
 from ._branches import StepSerde
-from ._causes import describe, with_causes
+from ._causes import describe, recordable, with_causes
 from ._failures import failures_of, interval
 from ._json import encode, present
 from ._operation import AbandonedError, Operation, wait
@@ -223,8 +223,8 @@ class Runner:
                 raise error.record(message, metadata) from error
             # Under `retry`, no attempt fails with a step, so only its record can have its frames.
             if "retry" in failures_of(self.context).options:
-                stack = "".join(traceback.format_exception(error))[-_STACK_CHARACTERS_MAX:]
-                metadata = {**(metadata or {}), _STACK_KEY: stack}
+                stack = recordable("".join(traceback.format_exception(error)))
+                metadata = {**(metadata or {}), _STACK_KEY: stack[-_STACK_CHARACTERS_MAX:]}
             if metadata is not None:
                 raise TerminalError(describe(error), metadata=metadata) from error
             last = with_causes(error)

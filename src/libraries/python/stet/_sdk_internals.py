@@ -20,6 +20,8 @@ from typing import Any, Literal, NamedTuple, Protocol
 import restate
 from restate import RestateDurableFuture
 
+from ._causes import recordable
+
 #: The package declares the same as its dependency.
 SDK_VERSION = "1.5.5"
 
@@ -313,7 +315,7 @@ class _WatchedCore:
 
     def _end(self, method: Callable[..., object], /, *args: Any, **options: Any) -> None:
         if self._listener.on_end():
-            method(*args, **options)
+            method(*(recordable(it) if isinstance(it, str) else it for it in args), **options)
 
     def _retry(self, method: Callable[..., object], /, *args: Any, **options: Any) -> None:
         # The core makes the failure of an only attempt terminal. It has two places for the bound.

@@ -33,7 +33,7 @@ import {
   advanceOnErrorMessage,
   advanceOnSuspension,
 } from "./terminal-message.ts";
-import { failAttempt, NO_ACTIONS } from "./transitions.ts";
+import { failAttempt, finishAttempt, NO_ACTIONS } from "./transitions.ts";
 
 const COMMANDS_START = 0x0400;
 const CUSTOM_START = 0xfc00;
@@ -50,7 +50,11 @@ export function advanceOnMessage(
   if (frame.kind === "oversize") {
     const size = `message of ${frame.bodyBytes} bytes`;
     const message = `${size} is larger than the limit of ${attempt.context.bodyBytesMax} bytes`;
-    return failAttempt(attempt, attemptFailureOf("RT0003", message), RESET);
+    const cause = attemptFailureOf("RT0003", message);
+    // A job's failure contains its input, and each retry would run its code beyond its bound.
+    if (frame.type === CONTROL_TYPES.error && attempt.context.libraryOrder !== undefined)
+      return finishAttempt(attempt, { kind: "paused", cause });
+    return failAttempt(attempt, cause, RESET);
   }
   if (!attempt.hasHead) {
     return failAttempt(

@@ -237,10 +237,29 @@ def test_code_that_fails_before_a_recorded_step_is_bounded(
 
 def test_no_cut_parts_the_end_of_a_job_from_its_on_failure(stet_server: Server) -> None:
     script = scene.script = Mock(side_effect=refuse)
-    request("POST", f"{stet_server.control}/faults", json.dumps({"interrupt": 1}).encode())
+    request("POST", f"{stet_server.control}/faults", json.dumps({"interrupt": 0}).encode())
 
     assert failure_of(stet_server, stet_server.send(once)) == (404, "no such order")
-    assert (script.call_count, len(scene.failures)) == (1, 1)
+    assert (script.call_count, len(scene.failures)) == (2, 1)
+
+
+@pytest.mark.parametrize(("given", "code"), [((-32_602, None), 500), ((404, {"row": 7}), 404)])
+def test_an_odd_code_or_metadata_fails_the_job(stet_server: Server, given: Any, code: int) -> None:
+    scene.script = Mock(side_effect=stet.TerminalError("no", *given))
+
+    assert failure_of(stet_server, stet_server.send(job, [])) == (code, "no")
+    assert [it.code for _, it in scene.failures] == [code]
+
+
+@pytest.mark.parametrize("place", [None, "step"])
+def test_an_error_that_is_no_valid_text_is_bounded(stet_server: Server, place: str | None) -> None:
+    action = Mock(side_effect=ValueError("cannot read caf\udce9.csv"))
+    scene.script = lambda ctx: PLACES[place](ctx, lambda: action())
+
+    stet_server.send(job, [])
+    stet_server.advance(timedelta(minutes=1))
+
+    assert (action.call_count, len(scene.failures)) == (3, 1)
 
 
 def test_a_failed_step_has_its_traceback_in_the_journal_and_not_in_its_error(
