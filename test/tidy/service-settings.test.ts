@@ -12,6 +12,8 @@ test("a setting of services is named in three files, and where it takes effect",
 
   expect(places.toSorted()).toEqual([
     "src/core/model/services/service-settings.ts",
+    // This lists the SDK's options, one of which has that name, to warn of unknown ones.
+    "src/libraries/handlers/sdk-definition.ts",
     "src/platform/config/configuration.ts",
     "src/platform/config/invoker-section.ts",
   ]);

@@ -104,8 +104,8 @@ function refusedOutcome(
     return refused(
       "RESTART_NOT_SUPPORTED",
       `${subject} can run again under its key only if it has failed, and keeps no step that has ` +
-        "made a link, contains the id of one of its awakeables, or used the old service protocol. " +
-        "Rerun it from an earlier step, or from the start",
+        "made a link, contains the id of one of its awakeables, or used the old service " +
+        "protocol. Rerun it from an earlier step, or from the start",
     );
   }
   switch (reason.kind) {

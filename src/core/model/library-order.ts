@@ -8,3 +8,9 @@
 export const ORDER_METADATA = "library.order";
 /** The header of a call's input that names the order. No caller can set it. */
 export const ORDER_HEADER = "stet-library-order";
+
+/**
+ * The libraries declare this for new calls. It is the order 2 of 0.6.0, but hashes a limit's key
+ * that looks like a hash. Calls without an order have that of 0.5.0.
+ */
+export const ORDER = "3";

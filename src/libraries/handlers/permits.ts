@@ -6,6 +6,7 @@ import {
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
 import { asLimitComponent, valueAsLimitComponent } from "#core/model/flow/call-template";
+import { ORDER, ORDER_HEADER } from "#core/model/library-order";
 import { type Budget, type BudgetJson, budgetOf, lowestBudget } from "#libraries/client/budget";
 import { JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
@@ -172,7 +173,9 @@ function pathOf(context: Context, limit: SelectedLimit): string {
   requirePublished(limit);
   const keys = keysOf(limit, () => context.request().scope ?? "");
   if (keys.every((key) => typeof key === "string" && key !== "")) {
-    const keyAt = "keys" in limit && limit.endsInKey ? keys.length - 1 : undefined;
+    // The path is in the journal, so a call keeps the form with which it began.
+    const hashesKeys = context.request().headers.get(ORDER_HEADER) === ORDER;
+    const keyAt = hashesKeys && "keys" in limit && limit.endsInKey ? keys.length - 1 : undefined;
     const parts = keys.map((key, at) =>
       at === keyAt ? valueAsLimitComponent(key) : asLimitComponent(key),
     );

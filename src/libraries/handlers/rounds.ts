@@ -6,15 +6,12 @@ import {
   type Duration,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
-import { ORDER_HEADER } from "#core/model/library-order";
+import { ORDER, ORDER_HEADER } from "#core/model/library-order";
 import type { Operation } from "#libraries/client/operation";
 import { Branches } from "./branches.ts";
 import { Loop, type LoopOwner } from "./loop.ts";
 import { catchingRejections } from "./rejections.ts";
 import type { SdkPromise } from "./sdk-internals.ts";
-
-/** The order that this library declares for new calls. Calls without one have that of 0.5.0. */
-export const ORDER = "2";
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 type Awaitable = Promise<unknown> & SdkPromise;
@@ -76,7 +73,7 @@ export class Rounds implements LoopOwner {
 
   constructor(context: Context) {
     const order = context.request().headers.get(ORDER_HEADER);
-    if (order !== undefined && order !== ORDER) {
+    if (![undefined, "2", ORDER].includes(order)) {
       throw new Error(`This call needs a newer stet-library: its journal has the order ${order}`);
     }
     this.isOldOrder = order === undefined;

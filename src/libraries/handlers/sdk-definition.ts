@@ -1,7 +1,7 @@
 /** Turns a definition of the library into one for the SDK, in which `host` runs each handler. */
 import * as restate from "@restatedev/restate-sdk/fetch";
 import { FAILURE_OF_METADATA } from "#core/model/job-failure";
-import { ORDER_METADATA } from "#core/model/library-order";
+import { ORDER, ORDER_METADATA } from "#core/model/library-order";
 import { declaredToolOf } from "#core/model/tools";
 import { refuseUnknown, warnOfUnknown } from "#libraries/client/options";
 import { host } from "./context.ts";
@@ -16,7 +16,6 @@ import {
 } from "./metadata.ts";
 import { reportingRefusals } from "./on-error.ts";
 import { FAILURE_SUFFIX, type FailedJob, type FailureOption, inputOf } from "./on-failure.ts";
-import { ORDER } from "./rounds.ts";
 import { requireKnownSdk } from "./sdk-check.ts";
 import { codecsOf, isMock } from "./sdk-internals.ts";
 import { encodeResult } from "./steps.ts";

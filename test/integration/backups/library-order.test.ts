@@ -62,7 +62,7 @@ test("a restored call goes on in its order, and repeats no recorded step", async
   await ask(copy, "cluster.release");
 
   const answer = await fetch(`${copy.addresses.ingress}restate/attach/${invocationId}`);
-  expect(await answer.json()).toEqual({ order: "2", ends: ["fast", "slow"] });
+  expect(await answer.json()).toEqual({ order: "3", ends: ["fast", "slow"] });
   // The first two steps begin at the same time.
   expect(begun.slice(0, 2).toSorted()).toEqual(["fast", "slow"]);
   expect(begun.slice(2)).toEqual(["after fast", "slow", "after slow"]);

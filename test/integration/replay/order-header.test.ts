@@ -1,6 +1,6 @@
 // The node tells each attempt the order of its journal, also with encryption.
 // `ways-in/` checks the other ways in.
-import { randomBytes } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http2";
@@ -60,6 +60,19 @@ const expiring = restate.object({
   handlers: { archive: restate.handlers.object.exclusive(...noting("expiry")) },
 });
 
+const letters = stet.limit("letters", { eachKey: { budget: { calls: 5, per: "day" } } });
+const levelIn = (order: string) =>
+  restate.handlers.handler(
+    { metadata: { "library.order": order } },
+    async (context: restate.Context, key: string) =>
+      (await stet.extend(context).budget(letters.of(key), "calls"))?.level,
+  );
+const levels = restate.service({
+  name: "Levels",
+  metadata: stet.metadata(),
+  handlers: { earlier: levelIn("2"), present: levelIn("3") },
+});
+
 /** Its journal and result show the order, since only the new one lets a fast branch go on. */
 function branchesOf(name: string) {
   const work = async (context: stet.Context<string | undefined>) => {
@@ -80,7 +93,7 @@ function branchesOf(name: string) {
     handlers: { work },
   });
 }
-const [OLD, NEW] = ["none: slow,fast", "2: fast,slow"];
+const [OLD, NEW] = ["none: slow,fast", "3: fast,slow"];
 
 let server: TestServer;
 const deployments = new DisposableStack();
@@ -92,7 +105,7 @@ beforeAll(async () => {
   writeFileSync(key, randomBytes(32).toString("base64"), { mode: 0o600 });
   const settings = { STET_ENCRYPTION__MASTER_KEY_FILE: key };
   server = await TestServer.start({
-    services: [plain, expiring],
+    services: [plain, expiring, levels],
     settings,
     logger: () => undefined,
   });
@@ -133,7 +146,7 @@ async function deploy(name: string) {
     const headers = { accept: `${request.headers.accept}` };
     const manifest = await discover(new Request("http://localhost/discover", { headers }));
     response.setHeader("content-type", `${manifest.headers.get("content-type")}`);
-    response.end((await manifest.text()).replace('"library.order":"2"', ""));
+    response.end((await manifest.text()).replace('"library.order":"3"', ""));
   });
   await once(endpoint.listen(0, "127.0.0.1"), "listening");
   deployments.defer(() => void endpoint.close());
@@ -166,6 +179,14 @@ test("until the upgrade is finished, no call gets an order, which 0.5.0 would lo
   expect(await (await fetch(`${old.baseUrl()}/Plain/declared`, { method: "POST" })).json()).toBe(
     "none",
   );
+});
+
+test("a call of 0.6.0's library keeps the path of a key that looks like a hash", async () => {
+  const key = "0123456789abcdef".repeat(2);
+  const hash = createHash("sha256").update(key).digest("hex").slice(0, 32);
+
+  expect(await post("Levels/earlier", {}, key)).toBe(`letters/${key}`);
+  expect(await post("Levels/present", {}, key)).toBe(`letters/${hash}`);
 });
 
 test("batches, delayed calls, expiry handlers and long journals get the order", async () => {

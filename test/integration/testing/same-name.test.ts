@@ -5,8 +5,9 @@ import * as stet from "#libraries/handlers/index";
 import { TestServer } from "#libraries/testing/index";
 
 type Charge = (name: string) => Promise<unknown>;
-type Attempt = (context: stet.Context) => Promise<unknown>;
-type Script = (context: stet.Context, attempt: number) => Promise<unknown>;
+type Context = stet.Context<string | undefined>;
+type Attempt = (context: Context) => Promise<unknown>;
+type Script = (context: Context, attempt: number) => Promise<unknown>;
 
 const NAMES = ["ada", "bob"];
 const scripts: Attempt[] = [];
@@ -42,7 +43,7 @@ function play(script: Script): Promise<unknown> {
     if (attempt === 1) throw new Error("replay");
     return result;
   });
-  return server.client(service).play(index - 1);
+  return Promise.resolve(server.client(service).play(index - 1));
 }
 
 /** Starts a branch for each name. The leader's step has ended before the other's timer starts. */

@@ -123,8 +123,8 @@ const NAMES = {
     sender: true,
     isSequel: true,
     isOfKey: true,
-  } satisfies Every<Exclude<Sparse<GroupMember>, "isRecord">>,
-  // The field `passing` is of format 8, which has no stored fixture yet.
+  } satisfies Every<Exclude<Sparse<GroupMember>, "isRecord" | "isOfTenant">>,
+  // The fields `isOfTenant` and `passing` are of format 8, which has no stored fixture yet.
   review: { reviewed: true, held: true, neverStarted: true } satisfies Every<
     Exclude<Sparse<CommandOf<"review-claims">>, "passing">
   >,

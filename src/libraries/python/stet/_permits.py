@@ -27,6 +27,7 @@ from ._limit import (
 )
 from ._metadata import Priority
 from ._operation import AbandonedError, Operation, wait_for_json
+from ._rounds import ORDER, ORDER_HEADER
 
 T = TypeVar("T")
 
@@ -193,7 +194,9 @@ def path_of(context: restate.Context, limit: Limit[Any]) -> str:
     require_published(limit)
     keys = keys_of(limit, lambda: context.request().scope or "")
     if all(isinstance(key, str) and key for key in keys):
-        key_at = len(keys) - 1 if limit.ends_in_key else None
+        # The path is in the journal, so a call keeps the form with which it began.
+        hashes_keys = context.request().headers.get(ORDER_HEADER) == ORDER
+        key_at = len(keys) - 1 if hashes_keys and limit.ends_in_key else None
         parts = [_as_path_part(key, may_be_hash=at != key_at) for at, key in enumerate(keys)]
         return "/".join([limit.name, *parts])
     problem = "this call has no scope" if limit.keys is None else "a key is empty or no string"

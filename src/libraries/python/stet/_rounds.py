@@ -24,8 +24,9 @@ T = TypeVar("T")
 
 #: The order in which a handler gets its results is part of a journal's format. Handlers declare it
 #: in their metadata. The node stores it with each call, and names it in a header. Calls without
-#: one have the order of version 0.5.0.
-ORDER = "2"
+#: one have the order of version 0.5.0. This is the order 2 of 0.6.0, but hashes a limit's key that
+#: looks like a hash.
+ORDER = "3"
 ORDER_METADATA = "library.order"
 ORDER_HEADER = "stet-library-order"
 
@@ -73,7 +74,7 @@ class Rounds:
 
     def __init__(self, context: restate.Context, is_hosted: bool) -> None:
         order = context.request().headers.get(ORDER_HEADER)
-        if order not in (None, ORDER):
+        if order not in (None, "2", ORDER):
             problem = f"This call needs a newer stet-library: its journal has the order {order}"
             raise RuntimeError(problem)
         self.is_old_order = order is None

@@ -1,4 +1,6 @@
 /** Ends a job that a library has given up, and starts its `onFailure` with the same event. */
+import { utf8Length, writeUtf8 } from "#base/utf8";
+import { decodeBase64Url } from "#core/model/encoding/base64-url";
 import type { Failure } from "#core/model/index";
 import { JOB_FAILURE_MARK, type JobFailure } from "#core/model/job-failure";
 import { clampFailureCode } from "#core/model/journal/failure-codec";
@@ -17,7 +19,8 @@ export function outcomeOfJobFailure(
 ): AttemptOutcome {
   const end = text.indexOf("\n", JOB_FAILURE_MARK.length);
   const job = end < 0 ? undefined : parse(text.slice(JOB_FAILURE_MARK.length, end));
-  if (job === undefined) {
+  const parameter = job && decodeInput(text.slice(end + 1), job.isBase64 === true);
+  if (job === undefined || parameter === undefined) {
     return {
       kind: "paused",
       cause: protocolViolation(`cannot read the job's failure: ${message}`),
@@ -33,7 +36,7 @@ export function outcomeOfJobFailure(
     key,
     scope,
     headers: [],
-    parameter: Buffer.from(text.slice(end + 1), job.isBase64 ? "base64" : "utf8"),
+    parameter,
     idempotencyKey: undefined,
     limitKey: undefined,
   };
@@ -48,6 +51,15 @@ export function outcomeOfJobFailure(
   const reason = resolved.ok === false ? resolved.refusal.reason : "it is no registered handler";
   const problem = `the job has failed, and its onFailure cannot start: ${reason}`;
   return { kind: "paused", cause: attemptFailureOf("RT0018", `${problem}. Its error: ${message}`) };
+}
+
+function decodeInput(text: string, isBase64: boolean): Uint8Array | undefined {
+  if (isBase64) {
+    return decodeBase64Url(text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", ""));
+  }
+  const bytes = new Uint8Array(utf8Length(text));
+  writeUtf8(text, bytes, 0);
+  return bytes;
 }
 
 function parse(line: string): JobFailure | undefined {

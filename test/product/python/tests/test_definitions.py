@@ -16,7 +16,7 @@ import stet
 from services import Order, count, paid, turns, users
 from shop import Reply, title
 
-ORDER = {"library.order": "2"}
+ORDER = {"library.order": "3"}
 
 MINUTE = timedelta(minutes=1)
 NAN = float("nan")

@@ -78,7 +78,7 @@ async def foreign(context: restate.Context) -> str:
     return await step
 
 
-@plain.handler(metadata={"library.order": "3"})
+@plain.handler(metadata={"library.order": "4"})
 async def from_the_future(ctx: restate.Context) -> None:
     stet.extend(ctx)
 
@@ -105,7 +105,7 @@ def test_a_plain_handler_keeps_its_step_after_a_foreign_await(server: Server) ->
 def test_an_unknown_order_fails_the_attempt(server: Server) -> None:
     call = server.send(from_the_future)
 
-    assert "its journal has the order 3" in last_failure(server, call.id, "newer stet-library")
+    assert "its journal has the order 4" in last_failure(server, call.id, "newer stet-library")
     call.kill()
 
 

@@ -51,7 +51,7 @@ export const OPEN_SERVICE = {
     let calls = 0;
     const ask = async (owner: string, service: string, json: Order): Promise<string> => {
       const isScoped = owner !== BACKEND;
-      const client = { user: isScoped ? "ada" : undefined, tenant: owner, isScoped };
+      const client = { ...(isScoped && { user: "ada" }), tenant: owner, isScoped };
       const line = `POST /restate/${isScoped ? `scope/${owner}/` : ""}call/${service}/relay`;
       const headers = { "idempotency-key": `${name} ${calls++}` };
       const { status, text } = await askAs(run, client, line, { json, headers });

@@ -173,9 +173,9 @@ test("a tool has its name, its description and the schema of what callers send",
   );
 
   expect(handlers.map(({ metadata }) => metadata)).toEqual([
-    { "library.order": "2", "stet.tool": "refund", "stet.tool.once": "true" },
-    { "library.order": "2", "stet.tool": "count" },
-    { "library.order": "2", "stet.tool": "find" },
+    { "library.order": "3", "stet.tool": "refund", "stet.tool.once": "true" },
+    { "library.order": "3", "stet.tool": "count" },
+    { "library.order": "3", "stet.tool": "find" },
   ]);
   expect(handlers[0]).toMatchObject({
     documentation: "Refunds",

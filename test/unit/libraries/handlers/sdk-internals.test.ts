@@ -52,7 +52,7 @@ test("a mocked context runs a handler, its steps and its blocks", async () => {
 });
 
 test("a journal in an unknown order is refused", () => {
-  expect(() => stet.extend(contextWith({ "stet-library-order": "3" }))).toThrow(
-    "needs a newer stet-library: its journal has the order 3",
+  expect(() => stet.extend(contextWith({ "stet-library-order": "4" }))).toThrow(
+    "needs a newer stet-library: its journal has the order 4",
   );
 });
