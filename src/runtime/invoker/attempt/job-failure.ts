@@ -54,9 +54,7 @@ export function outcomeOfJobFailure(
 }
 
 function decodeInput(text: string, isBase64: boolean): Uint8Array | undefined {
-  if (isBase64) {
-    return decodeBase64Url(text.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", ""));
-  }
+  if (isBase64) return decodeBase64Url(text.replaceAll("+", "-").replaceAll("/", "_"));
   const bytes = new Uint8Array(utf8Length(text));
   writeUtf8(text, bytes, 0);
   return bytes;

@@ -165,10 +165,10 @@ if hasattr(stet, "Retry"):
     async def deliver(context: stet.Context, request: dict[str, Any]) -> None:
         call = request["call"]
         deleted = Path(f"{LEDGER}.{call}.deleted")
-        if deleted.exists():
+        if await asyncio.to_thread(deleted.exists):
             await counted(context, call, "read", lambda: ask_provider(call, 0, 1_000))
         await step(context, call, "prepare")
-        deleted.touch()
+        await asyncio.to_thread(deleted.touch)
         await context.sleep(timedelta(seconds=1))
         await counted(context, call, "read", lambda: ask_provider(call, 0, 1_000))
 
