@@ -100,7 +100,12 @@ export const EVENTS: readonly DayEvent[] = [
         const ranOn = (call: string, workers: readonly string[]): boolean =>
           site.ledger.runsOf(call).some(({ worker }) => workers.includes(worker));
         const old = before.map(({ name }) => name);
-        const moved = earlier.filter((call) => ranOn(call, old) && ranOn(call, names));
+        // A job's `onFailure`, with its step `mark`, is a call of its own, and may be a later one.
+        const hasMoved = (call: string): boolean =>
+          site.ledger
+            .runsOf(call)
+            .some(({ step, worker }) => step !== "mark" && names.includes(worker));
+        const moved = earlier.filter((call) => ranOn(call, old) && hasMoved(call));
         return [
           ...moved.map((call) => `${call} has changed its deployment`),
           ...later.filter((call) => ranOn(call, old)).map((call) => `${call} ran on an old worker`),

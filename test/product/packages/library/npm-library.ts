@@ -28,9 +28,10 @@ const MODULE_BYTES: SizeBound = {
   unit: "bytes",
   exceptions: {
     "index.js": {
-      max: 135_000,
+      max: 150_000,
       reason:
-        "It has all features of handlers and jobs, and stays readable for users who debug it.",
+        "It has all features of handlers and jobs, the check of other SDKs and the table of " +
+        "providers, and stays readable for users who debug it.",
     },
     "serve.js": {
       max: 120_000,
