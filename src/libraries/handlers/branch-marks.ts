@@ -34,6 +34,12 @@ export function hasPositions(branch: string): boolean {
   return branch.startsWith("\r");
 }
 
+/** Returns the position in the outermost combinator, of a branch that has positions. */
+export function outerPositionOf(branch: string): number {
+  const digits = branch.slice(branch.lastIndexOf("\r") + 1);
+  return Number.parseInt(digits.replaceAll(" ", "0").replaceAll("\t", "1"), 2);
+}
+
 function readStack(): NodeJS.CallSite[] {
   const { prepareStackTrace, stackTraceLimit } = Error;
   Error.stackTraceLimit = FRAMES_MAX;

@@ -10,6 +10,7 @@ import {
   findBranch,
   hasPositions,
   MAIN,
+  outerPositionOf,
   splitMark,
   withMark,
 } from "./branch-marks.ts";
@@ -39,6 +40,8 @@ interface Twins {
   hasAsideTakenMain?: boolean;
   /** It is `cached` if no foreign await preceded that step, which can make any code `MAIN`. */
   mainTakingAside?: "awaited" | "cached";
+  /** The last step that `swapsOrder` has seen, and the `count` at that time. */
+  lastCached?: { readonly index: number; readonly position: number; readonly count: number };
 }
 
 /**
@@ -66,7 +69,8 @@ export class Branches {
     const branch = isJson ? findBranch() : ASIDE;
     const isPlaced = hasPositions(branch);
     if (!isPlaced && followsAwait && twins.strays > 0) this.#warnOfTwin(name);
-    this.#twins.set(name, Object.assign(twins, { count: twins.count + 1, strays }));
+    const index = twins.count;
+    this.#twins.set(name, Object.assign(twins, { count: index + 1, strays }));
     twins.hasMain ||= branch === MAIN;
     if (!isJson) return undefined;
     const markOf = (): string => {
@@ -77,7 +81,8 @@ export class Branches {
       if (mark === CONTESTED) this.#fail(name, "cannot be told apart in a replay");
       const isSwap = isPlaced
         ? this.#swapsPositions(name, branch, mark)
-        : swapsSides(twins, { branch, mark, followsAwait });
+        : swapsSides(twins, { branch, mark, followsAwait }) ||
+          (branch === MAIN && !followsAwait && swapsOrder(twins, index, mark));
       if (isSwap) this.#fail(name, "have swapped their results");
     };
     return {
@@ -147,6 +152,18 @@ function swapsSides(
   if (twins.hasAsideTakenMain && twins.hasMain) return true;
   if (twins.mainTakingAside === "cached") return twins.hadMain;
   return twins.mainTakingAside === "awaited" && twins.count > 1;
+}
+
+/**
+ * If a cache saves their awaits, branches make their steps before the combinator exists, so no
+ * trace has a position. They do so in the order of their positions, which the marks must have too.
+ */
+function swapsOrder(twins: Twins, index: number, mark: string): boolean {
+  if (!hasPositions(mark)) return false;
+  const [last, position] = [twins.lastCached, outerPositionOf(mark)];
+  twins.lastCached = { index, position, count: twins.count };
+  if (last === undefined || index >= last.count) return false;
+  return (index - last.index) * (position - last.position) < 0;
 }
 
 /** Returns a `run` that shows each run and each result of a step to its watch. */

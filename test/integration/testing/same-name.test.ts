@@ -91,6 +91,19 @@ test("such branches never swap if a cache saves their timers in a replay", async
   expect(result).toEqual(NAMES);
 });
 
+test.each([
+  ["bob", 3],
+  ["ada", 2],
+])("in a combinator, a cache in a replay swaps nothing if %s has led", async (leader, attempts) => {
+  const result = await play(async (context, attempt) => {
+    const charge = async (name: string) => await context.step("charge", () => name);
+    const join = () => Promise.all(attempt === 2 ? NAMES.map(charge) : race(leader, charge));
+    return [await join(), await join(), attempt];
+  });
+
+  expect(result).toEqual([NAMES, NAMES, attempts]);
+});
+
 test("runs of the SDK never swap", async () => {
   const result = await play((context, attempt) =>
     Promise.all(race(attempt === 2 ? "bob" : "ada", (name) => context.run("charge", () => name))),
