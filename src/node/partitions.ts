@@ -12,7 +12,7 @@ import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCallParser, NodeInvoker } from "#runtime/invoker/index";
 import { AdmissionControl, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
-import { scopeRuleOf } from "#runtime/schema/scope-rule";
+import { isSharedService, scopeRuleOf } from "#runtime/schema/scope-rule";
 import { createBuiltInCallParser } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
 import { SigningKeys } from "#security/signing/signing-keys";
@@ -82,6 +82,7 @@ export class NodePartitions {
     this.builtIn = createBuiltInCallParser({
       isWorkflow: (name) => handlers.service(name)?.type === "workflow",
       scopeRuleOf: (name) => scopeRuleOf(this.schema(), name),
+      isShared: (name) => isSharedService(this.schema(), name),
       ...node.configuration.streams,
       publicUrl: () => node.configuration.streams.advertisedAddress ?? options.ingressUrl(),
       clock: world.clock,

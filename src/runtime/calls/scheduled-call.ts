@@ -13,6 +13,7 @@ import type { SchemaView } from "#runtime/schema/index";
 import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
 import { buildRetentionAndFlow } from "./build-call.ts";
+import { findScopeLevel } from "./call-flow.ts";
 import { findHandler } from "./handler-cache.ts";
 
 export interface ScheduleCalleeDependencies {
@@ -41,7 +42,8 @@ export function resolveScheduleCallee(
   const retention = entry.retentionWithKey;
   const callee = { target, retention, ...(lacksScope(schema, target) && { lacksScope: true }) };
   const read = (timeMs: number) => {
-    if (!entry.flow && findHeaderValue(call.headers, PRIORITY_HEADER) === undefined) return {};
+    const hasPriority = findHeaderValue(call.headers, PRIORITY_HEADER) !== undefined;
+    if (!entry.flow && !hasPriority && findScopeLevel(entry, scope) === undefined) return {};
     const definition = { name, call: readable(call, encryption) };
     const fired = scheduledCallOf(definition, callee, { dueMs: timeMs, cause: "time" });
     const contents = { ...fired, wayIn: "schedule", limitKey } as const;

@@ -13,6 +13,7 @@ import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
 
 const CONFINED = "a call with a tenant's or an end user's token stays in its scope";
+const REMEDY = 'To name another, give the calling service stet.scope = "shared"';
 
 /** Returns the reason why a handler may not call a service in this scope, if there is one. */
 export function findTenantCallProblem(
@@ -21,9 +22,7 @@ export function findTenantCallProblem(
   scope: string | undefined,
 ): string | undefined {
   if (tenant === undefined || tenant === (scope ?? "")) return undefined;
-  if (scope !== undefined) {
-    return `${CONFINED}. To name another, give the calling service stet.scope = "shared"`;
-  }
+  if (scope !== undefined) return `${CONFINED}. ${REMEDY}`;
   // A plain service has no state, and the key of an event only orders it.
   if (serviceType === "service" || isShared || isEventService(service)) return undefined;
   return (
@@ -52,5 +51,5 @@ export function findTenantPermitProblem(
   const [first = "", second = tenant] = path.split("/");
   const isOwn = second === tenant || second === MISSING_LIMIT_PART;
   if (isOwn || !schema.limitNames?.().scoped.has(first)) return undefined;
-  return `${CONFINED}, and this level is another tenant's`;
+  return `${CONFINED}, and this level is another tenant's. ${REMEDY}`;
 }

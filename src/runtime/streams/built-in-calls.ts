@@ -32,18 +32,19 @@ export interface BuiltInCallParserOptions {
    */
   readonly isWorkflow?: (name: string) => boolean;
   readonly scopeRuleOf?: LinkCallContext["scopeRuleOf"];
+  readonly isShared?: LinkCallContext["isShared"];
   signingKeys(): Pick<SigningKeys, "sign"> | undefined;
 }
 
 export function createBuiltInCallParser(options: BuiltInCallParserOptions): BuiltInCallParser {
-  const { bounds, appendBytesMax, clock, scopeRuleOf, isWorkflow = () => true } = options;
+  const { bounds, appendBytesMax, clock, scopeRuleOf, isShared, isWorkflow = () => true } = options;
   const urlOf = (path: string): string | undefined => options.publicUrl()?.concat(path);
   const answerLink = (
     request: CallRequest,
     { isSend, caller }: Parameters<BuiltInCallParser>[1],
     sign: (grant: SignedGrant) => string,
   ): BuiltInRequest | string => {
-    const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
+    const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, isShared, caller };
     const grant = parseLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
     const link = toLinkReply(grant, sign(toShortLinkGrant(grant, options.format())));

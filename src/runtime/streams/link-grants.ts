@@ -40,6 +40,7 @@ export interface LinkGrantContext {
 export interface LinkCallContext extends LinkGrantContext {
   readonly caller?: CallingHandler | undefined;
   readonly scopeRuleOf?: ((workflow: string) => ScopeRule | undefined) | undefined;
+  readonly isShared?: ((workflow: string) => boolean) | undefined;
 }
 
 /** The default and the maximum for a link's limit on the size of a POST body. */
@@ -98,9 +99,11 @@ export function parseLinkCall(
   }
   const { workflow } = read;
   const isNamed = Boolean(request.scope) || read["scope"] !== undefined;
-  const rule =
-    !isNamed && typeof workflow === "string" ? context.scopeRuleOf?.(workflow) : undefined;
-  const scope = isConfined(caller) || rule?.inherits ? ownScopeOf(caller) : request.scope;
+  const isImplied = !isNamed && typeof workflow === "string";
+  const rule = isImplied ? context.scopeRuleOf?.(workflow) : undefined;
+  // A call of a shared workflow runs without a scope, so its link has none either.
+  const isOwn = isConfined(caller) && !(isImplied && context.isShared?.(workflow));
+  const scope = isOwn || rule?.inherits ? ownScopeOf(caller) : request.scope;
   if (rule?.isRequired && !scope) return wrong('the workflow requires a scope, so give "scope"');
   const isScoped = Boolean(scope) && workflow !== undefined;
   if (isScoped && (read["scope"] ?? scope) !== scope) {

@@ -95,8 +95,19 @@ const metered = restate.service({
   },
 });
 
+const poll = restate.workflow({
+  name: "Poll",
+  metadata: { "stet.scope": "shared" },
+  handlers: {
+    async run(context: restate.WorkflowContext) {
+      await context.run("tell", () => void told.set("poll", ""));
+      return await context.promise<string>("vote");
+    },
+  },
+});
+
 export const OPEN_SERVICES = [
-  ...[open, metered],
+  ...[open, metered, poll],
   ...[texts("Plain", "none"), texts("Heir", "inherit"), texts("Common", "shared")],
 ];
 
@@ -297,11 +308,36 @@ export function testConfinement(getShop: () => Shop): void {
     expect(await call(beta, "Open/attach", inScope.id)).toBe("own");
   });
 
+  test("a tenant signals what a backend's call in its scope has started", async () => {
+    const started = { service: "Open", method: "wait", parameter: "for beta" };
+    const id = await call([backend[0], "beta"], "Open/later", started);
+    const awakeable = await heard("for beta");
+
+    await call(acme, "Open/resolve", [awakeable, "forged"]);
+    expect(await call(acme, "Open/attach", id)).toBe(404);
+    await call(betaUser, "Open/resolve", [awakeable, "own"]);
+
+    expect(await call(beta, "Open/attach", id)).toBe("own");
+  });
+
+  test("a link to a shared workflow reaches the run that a call reaches", async () => {
+    const id = await call(beta, "Open/later", { service: "Poll", key: "7", method: "run" });
+    await heard("poll");
+    const parameter = { workflow: "Poll", key: "7", promise: "vote", value: "yes" };
+
+    const { path } = await ask(beta, { service: "stet.links", method: "resolve", parameter });
+
+    expect((await shop.answer(path)).status).toBe(200);
+    expect(await call(beta, "Open/attach", id)).toBe("yes");
+  });
+
   test("a link to a workflow, a permit and a budget name no other tenant", async () => {
     const limits = (method: string, limit: string) =>
       ask(beta, through({ service: "stet.limits", method, parameter: { limit } }));
     const parameter = { workflow: "Order", key: "7", scope: "acme" };
+    const permit = { service: "stet.limits", method: "acquire", parameter: { limit: "model/a" } };
 
+    expect((await post(unscopedUser, "call/Open/relay", permit)).json.message).toMatch(/"shared"/);
     expect([
       await ask(beta, { service: "stet.links", method: "result", parameter }),
       await limits("acquire", "model/acme"),

@@ -9,7 +9,7 @@ import {
   type NotificationResult,
   SCHEDULE_RESULT_TYPE,
 } from "#core/model/index";
-import { owningTenantOf } from "#core/model/security/tenant-of-call";
+import { isReachableByTenant } from "#core/model/security/tenant-of-call";
 import { acceptRequest, attachToInvocation } from "../accept-request.ts";
 import { isForOtherRun } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
@@ -129,7 +129,7 @@ function isForOtherTenant(
 ): boolean {
   if (tenant === undefined) return false;
   const status = turn.state.invocations.get(targetId);
-  return status !== undefined && owningTenantOf(status.metadata) !== tenant;
+  return status !== undefined && !isReachableByTenant(status.metadata, tenant);
 }
 
 function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "attach" }): void {

@@ -9,6 +9,7 @@ import { END, invoke, local, output, target } from "#fixtures/partition-commands
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { findHandler } from "#runtime/calls/handler-cache";
+import { resolveScheduleCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { findTenantCallProblem } from "#runtime/calls/tenant-calls";
 import { CallResolver } from "#runtime/invoker/execution/call-resolver";
@@ -101,6 +102,22 @@ test.each<[TokenRestrictions | undefined, boolean]>([
   [{ anyOf: [{ scopes: ["acme"] }, { services: ["Other"] }, { keys: ["other"] }] }, true],
 ])("a token with the limits %j is a tenant's: %s", (limits, expected) => {
   expect(isLimitedToScopes(limits, { service: "Chat", key: "k", scope: "acme" })).toBe(expected);
+});
+
+test.each([
+  ["model", "@model"],
+  ["acme", undefined],
+])("a schedule in the scope %s has its level, also without flow control", async (scope, level) => {
+  const payload = new Uint8Array();
+  const call = { service: "Plain", handler: "run", key: "7", scope, headers: [], payload };
+  const schedule = {
+    name: "nightly",
+    call: { ...call, limitKey: undefined, dueMember: undefined },
+  };
+
+  const callee = resolveScheduleCallee({ schema: await register(), format: 8 }, schedule, 1);
+
+  expect(callee?.flow?.scopeLevel).toBe(level);
 });
 
 test("a tenant's handler sends events", () => {
