@@ -40,8 +40,19 @@ interface Twins {
   hasAsideTakenMain?: boolean;
   /** It is `cached` if no foreign await preceded that step, which can make any code `MAIN`. */
   mainTakingAside?: "awaited" | "cached";
-  /** The last step that `swapsOrder` has seen, and the `count` at that time. */
-  lastCached?: { readonly index: number; readonly position: number; readonly count: number };
+  /** A new one of them joins this. */
+  burst?: Burst | undefined;
+}
+
+/** The steps of one name that the handler has made before any of them has run or ended. */
+interface Burst {
+  size: number;
+  /** The last one that has got a result with a position. */
+  last?: { readonly index: number; readonly position: number };
+  /** One has got the result of another position than its index. */
+  isShifted?: boolean;
+  /** One has run, or has got a result without a position. */
+  hasUnplaced?: boolean;
 }
 
 /**
@@ -63,26 +74,28 @@ export class Branches {
   /** Call it where the handler makes a step. It returns undefined if there is nothing to watch. */
   watch(name: string, isJson: boolean): Watch | undefined {
     const { strays, isReplaying } = this.#loop;
-    if (strays === 0 && !isReplaying && this.#takers.size === 0) return undefined;
     const twins = this.#twins.get(name) ?? { count: 0, strays: 0 };
+    if (strays === 0 && !isReplaying && this.#takers.size === 0 && !twins.burst) return undefined;
     const followsAwait = strays > twins.strays;
     const branch = isJson ? findBranch() : ASIDE;
     const isPlaced = hasPositions(branch);
     if (!isPlaced && followsAwait && twins.strays > 0) this.#warnOfTwin(name);
-    const index = twins.count;
-    this.#twins.set(name, Object.assign(twins, { count: index + 1, strays }));
+    this.#twins.set(name, Object.assign(twins, { count: twins.count + 1, strays }));
     twins.hasMain ||= branch === MAIN;
     if (!isJson) return undefined;
+    twins.burst ??= { size: 0 };
+    const [burst, index] = [twins.burst, twins.burst.size++];
     const markOf = (): string => {
       if (isPlaced ? strays === 0 : !followsAwait) return "";
       return branch === ASIDE && this.#loop.hasFault && twins.strays > strays ? CONTESTED : branch;
     };
     const note = (mark: string): undefined => {
+      if (twins.burst === burst) twins.burst = undefined;
       if (mark === CONTESTED) this.#fail(name, "cannot be told apart in a replay");
       const isSwap = isPlaced
         ? this.#swapsPositions(name, branch, mark)
         : swapsSides(twins, { branch, mark, followsAwait }) ||
-          (branch === MAIN && !followsAwait && swapsOrder(twins, index, mark));
+          (branch === MAIN && !followsAwait && swapsOrder(burst, index, mark));
       if (isSwap) this.#fail(name, "have swapped their results");
     };
     return {
@@ -157,13 +170,18 @@ function swapsSides(
 /**
  * If a cache saves their awaits, branches make their steps before the combinator exists, so no
  * trace has a position. They do so in the order of their positions, which the marks must have too.
+ * Beside a step without a mark, only a position that equals its index proves a step's own result.
  */
-function swapsOrder(twins: Twins, index: number, mark: string): boolean {
-  if (!hasPositions(mark)) return false;
-  const [last, position] = [twins.lastCached, outerPositionOf(mark)];
-  twins.lastCached = { index, position, count: twins.count };
-  if (last === undefined || index >= last.count) return false;
-  return (index - last.index) * (position - last.position) < 0;
+function swapsOrder(burst: Burst, index: number, mark: string): boolean {
+  if (!hasPositions(mark)) {
+    burst.hasUnplaced = true;
+    return burst.isShifted === true;
+  }
+  const [last, position] = [burst.last, outerPositionOf(mark)];
+  burst.last = { index, position };
+  burst.isShifted ||= position !== index;
+  if (burst.isShifted && burst.hasUnplaced) return true;
+  return last !== undefined && (index - last.index) * (position - last.position) < 0;
 }
 
 /** Returns a `run` that shows each run and each result of a step to its watch. */

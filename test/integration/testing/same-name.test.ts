@@ -104,6 +104,24 @@ test.each([
   expect(result).toEqual([NAMES, NAMES, attempts]);
 });
 
+test.each([
+  ["bob", 3],
+  ["ada", 2],
+])("nor does it after the first step, if that is %s's", async (leader, attempts) => {
+  const charged: string[] = [];
+  const result = await play(async (context, attempt) => {
+    const charge = async (name: string) => {
+      const receipt = await context.step("charge", () => charged.push(name) && name);
+      if (attempt === 1) throw new Error("The process ends after the first step");
+      return receipt;
+    };
+    await context.step("charge", () => "an earlier one");
+    return [await Promise.all(attempt === 2 ? NAMES.map(charge) : race(leader, charge)), attempt];
+  });
+
+  expect([result, charged.toSorted()]).toEqual([[NAMES, attempts], NAMES]);
+});
+
 test("runs of the SDK never swap", async () => {
   const result = await play((context, attempt) =>
     Promise.all(race(attempt === 2 ? "bob" : "ada", (name) => context.run("charge", () => name))),
