@@ -301,6 +301,7 @@ export function testConfinement(getShop: () => Shop): void {
       await call(backend, "Open/resolve", [awakeable, "real"]);
       expect(await call(backend, "Open/attach", id)).toBe("real");
     }
+    expect(shop.cluster.node.log).toMatch(new RegExp(`outside its tenant.*${others[0]?.id}`));
     expect(await useLink(own.awakeable, "own")).toBe(200);
     expect(await call(beta, "Open/attach", own.id)).toBe("own");
     const inScope = await startWaiting([backend[0], "beta"], "in beta");

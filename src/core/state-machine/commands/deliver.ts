@@ -69,9 +69,10 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
       applyStreamMessage(turn, message);
       return;
     case "signal": {
-      const { targetId, signal, result } = message;
-      if (isForOtherTenant(turn, message)) return;
-      if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
+      const { targetId, signal, result, tenant = "" } = message;
+      if (isForOtherTenant(turn, message)) {
+        turn.effects.push({ kind: "signal-refused", targetId, tenant });
+      } else if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
       else if (!isForOtherRun(turn.state, targetId, message)) {
         appendNotification(turn, targetId, { kind: "signal", signal, result });
       }

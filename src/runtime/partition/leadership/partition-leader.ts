@@ -65,9 +65,9 @@ import { digestTask } from "./tasks/digest-task.ts";
 import { LimitTimerTask } from "./tasks/limit-task.ts";
 import { ObjectMaintenanceTask } from "./tasks/object-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
+import { refusedSendsTask } from "./tasks/refused-sends-task.ts";
 import { RetryTask } from "./tasks/retry-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
-import { streamRefusalWarningTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { ObsoleteGroupFlushTask } from "./tasks/window-review-task.ts";
@@ -185,7 +185,7 @@ export class PartitionLeader implements InvokerHost {
       new LimitClaimReviewTask(context, this.#unusedGrants),
       new ObsoleteGroupFlushTask(context),
       this.clockRecovery,
-      streamRefusalWarningTask(context, options.logger),
+      refusedSendsTask(context, options.logger),
     ];
     for (const task of this.#tasks) {
       for (const kind of task.effectKinds ?? []) this.#taskOfEffect.set(kind, task);

@@ -6,24 +6,29 @@ import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
  */
 const QUIET_MS = 10_000;
 
-/** Logs a warning when a stream refuses a one-way send, since the sending handler gets no error. */
-export function streamRefusalWarningTask(
-  { services }: LeaderTaskContext,
-  logger: Logger,
-): LeaderTask {
-  let quietUntilMs = 0;
+/** Logs a warning when a send to a stream or a signal is refused, since its sender gets no error. */
+export function refusedSendsTask({ services }: LeaderTaskContext, logger: Logger): LeaderTask {
+  const quietUntilMs = new Map<string, number>();
+  const warn = (text: string, fields: Record<string, string>): void => {
+    const nowMs = services.clock.monotonicMs();
+    if (nowMs < (quietUntilMs.get(text) ?? 0)) return;
+    quietUntilMs.set(text, nowMs + QUIET_MS);
+    logger.warn(text, fields);
+  };
   return {
-    effectKinds: ["stream-send-refused"],
+    effectKinds: ["stream-send-refused", "signal-refused"],
     start: () => undefined,
     onEffect(effect) {
-      const nowMs = services.clock.monotonicMs();
-      if (effect.kind !== "stream-send-refused" || nowMs < quietUntilMs) return;
-      quietUntilMs = nowMs + QUIET_MS;
-      const fields = { invocationId: effect.senderId, reason: effect.message };
-      logger.warn(
-        "A stream has refused what a handler sent without waiting for the answer",
-        fields,
-      );
+      if (effect.kind === "stream-send-refused") {
+        const fields = { invocationId: effect.senderId, reason: effect.message };
+        warn("A stream has refused what a handler sent without waiting for the answer", fields);
+      } else if (effect.kind === "signal-refused") {
+        warn("A tenant's call cannot signal, cancel or answer an invocation outside its tenant", {
+          invocationId: effect.targetId,
+          tenant: effect.tenant,
+          action: 'If it should, give the sending service stet.scope = "shared", and send it again',
+        });
+      }
     },
     close: () => undefined,
   };
