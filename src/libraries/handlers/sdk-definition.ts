@@ -3,7 +3,7 @@ import * as restate from "@restatedev/restate-sdk/fetch";
 import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { ORDER, ORDER_METADATA } from "#core/model/library-order";
 import { declaredToolOf } from "#core/model/tools";
-import { refuseUnknown, warnOfUnknown } from "#libraries/client/options";
+import { refuseUnknown, warn, warnOfUnknown } from "#libraries/client/options";
 import { host } from "./context.ts";
 import { type InputSchema, inputSerdeOf } from "./input.ts";
 import { JOB_OPTIONS, type JobOptions, requireFunctions, splitJobOptions } from "./job-options.ts";
@@ -81,6 +81,11 @@ export function toSdk(given: object, wrapperOf: WrapperOf) {
   checkSdkOptions(service.options, owner, SDK_OPTIONS);
   const [, { name, handlers, state: _, scope = "confined", ...rest }] = splitJobOptions(service);
   const { description, metadata, options, ...own } = rest;
+  const written = metadata?.["stet.scope"] ?? scope;
+  // Released versions have accepted this, and letting the metadata win would move their data.
+  if (scope !== "none" && written !== scope) {
+    warn(`${owner} is "${scope}", whatever its metadata says. Write scope: "${written}" instead`);
+  }
   const wrapped = Object.keys(handlers).flatMap((each) => wrapHandler(service, each, wrapperOf));
   return {
     name,

@@ -157,7 +157,12 @@ class _Definition:
         self._options = options
         _failure_options(options, f"The service {name}")
         own, others = _split(options)
+        written = others.get("metadata", {}).get("stet.scope")
         others["metadata"] = {**others.get("metadata", {}), **metadata(**settings, **own)}
+        # Released versions have accepted this, and letting the metadata win would move their data.
+        if written not in (None, scope := others["metadata"].get("stet.scope")):
+            text = 'The service %s is "%s", whatever its metadata says. Write scope="%s" instead'
+            logging.getLogger("stet").warning(text, name, scope, written)
         self._sdk = kind(name, **others)
 
     def __restate_services__(self) -> Iterable[restate.Servable]:

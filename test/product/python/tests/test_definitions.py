@@ -180,6 +180,25 @@ def test_a_workflow_has_one_main_handler_and_a_service_without_tenants_no_scope(
     assert "stet.scope" not in described["metadata"]
 
 
+@pytest.mark.parametrize(
+    ("scope", "written", "result"),
+    [
+        ("confined", "shared", "confined"),
+        ("inherit", "confined", "inherit"),
+        ("confined", "confined", "confined"),
+        ("none", "shared", "shared"),
+    ],
+)
+def test_a_scope_in_metadata_that_has_no_effect_gets_a_warning(
+    scope: str, written: str, result: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    stock = untyped.Service("Stock", scope=scope, metadata={"stet.scope": written})
+
+    text = f'The service Stock is "{result}", whatever its metadata says. Write scope="{written}"'
+    assert caplog.messages == ([] if result == written else [f"{text} instead"])
+    assert discover(stock)["metadata"]["stet.scope"] == result
+
+
 class Address(pydantic.BaseModel):
     zip_code: str = pydantic.Field(alias="zip", description="Five digits")
     forward: "Address | None" = None

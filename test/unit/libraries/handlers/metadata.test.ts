@@ -1,6 +1,6 @@
 // The metadata that the library writes, as a deployment's manifest has it.
 import * as restate from "@restatedev/restate-sdk/fetch";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import * as stet from "#libraries/handlers/index";
 
@@ -154,6 +154,25 @@ test("a workflow has one main handler, and a service without tenants no scope", 
 
   expect(described.handlers.map(({ ty }) => ty)).toEqual(["WORKFLOW", "SHARED"]);
   expect(described.metadata).not.toHaveProperty(["stet.scope"]);
+});
+
+test.each([
+  ["confined", "shared", "confined"],
+  ["inherit", "confined", "inherit"],
+  ["confined", "confined", "confined"],
+  ["none", "shared", "shared"],
+] as const)("the scope %s beside %s in metadata gives %s", async (scope, written, result) => {
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => undefined);
+  onTestFinished(() => warn.mockRestore());
+  const metadata = { "stet.scope": written };
+  const handlers = { take: async () => 1 };
+
+  const described = await discover(stet.service({ name: "Stock", scope, metadata, handlers }));
+
+  const text = `[stet] The service Stock is "${result}", whatever its metadata says. Write scope: "${written}" instead`;
+  const warnings = warn.mock.calls.flat().filter((line) => `${line}`.includes("Stock"));
+  expect(described.metadata).toHaveProperty(["stet.scope"], result);
+  expect(warnings).toEqual(result === written ? [] : [text]);
 });
 
 test("a tool has its name, its description and the schema of what callers send", async () => {
