@@ -160,6 +160,6 @@ function describe({ version, package_manager, file, changed, mounts }: AddResult
     const code = lines.map((line) => `  ${line}`).join("\n");
     return `To ${purpose}, put these lines into ${place}:\n\n${code}`;
   });
-  const end = '"services" is the list of your services. Then run "stet dev".';
+  const end = `"services" is the list of your services. Then run "${mounts[0]?.command}".`;
   return [`${head}\n${changes}`, ...snippets, end].join("\n\n");
 }

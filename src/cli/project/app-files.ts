@@ -15,6 +15,7 @@ export interface AppFiles {
 }
 
 interface PackageJson {
+  readonly type?: unknown;
   readonly packageManager?: unknown;
   readonly workspaces?: unknown;
   readonly dependencies?: object;

@@ -10,6 +10,8 @@ export interface Mount {
   /** Where the lines go. */
   readonly place: string;
   readonly lines: readonly string[];
+  /** What starts the app with a node. */
+  readonly command: string;
 }
 
 const importMount = (name: string): string => `import { ${name} } from "stet-library/mount";`;
@@ -21,16 +23,19 @@ const MOUNTS: Readonly<Record<Language, Readonly<Record<string, Mount>>>> = {
       framework: "Next.js",
       place: "app/api/stet/[...path]/route.ts",
       lines: [importMount("nextRoute"), "export const { GET, POST } = nextRoute({ services });"],
+      command: "stet dev",
     },
     express: {
       framework: "Express",
       place: "your app, before its body parsers",
       lines: [importMount("expressRoute"), 'app.use("/api/stet", expressRoute({ services }));'],
+      command: "stet dev",
     },
     hono: {
       framework: "Hono",
       place: "your app",
       lines: [importMount("honoRoute"), 'app.all("/api/stet/*", honoRoute({ services }));'],
+      command: "stet dev",
     },
   },
   python: {
@@ -38,11 +43,13 @@ const MOUNTS: Readonly<Record<Language, Readonly<Record<string, Mount>>>> = {
       framework: "Django",
       place: "urls.py",
       lines: ["import stet", "urlpatterns += [stet.django_path(services)]"],
+      command: "stet dev -- python manage.py runserver",
     },
     fastapi: {
       framework: "FastAPI",
       place: "your app",
       lines: ["import stet", 'app.mount("/api/stet", stet.asgi(services))'],
+      command: "stet dev -- uvicorn main:app --reload",
     },
   },
 };
@@ -51,11 +58,13 @@ const WORKERS: Readonly<Record<Language, Mount>> = {
     framework: null,
     place: "a program of its own",
     lines: ['import { serve } from "stet-library/serve";', "await serve({ services });"],
+    command: "stet dev",
   },
   python: {
     framework: null,
     place: "a program of its own, which needs the package hypercorn",
     lines: ["import stet", "stet.serve(services)"],
+    command: "stet dev -- python app.py",
   },
 };
 
@@ -70,5 +79,17 @@ export function findMounts(app: AppFiles, language: Language): readonly Mount[] 
     const isInSrc = name === "next" && !has("app") && (has("src/app") || has("src/pages"));
     return [isInSrc ? { ...mount, place: `src/${mount.place}` } : mount];
   });
-  return found.length > 0 ? found : [WORKERS[language]];
+  const mounts = found.length > 0 ? found : [WORKERS[language]];
+  // A compiler takes `import` in any package. Next.js has one, even for JavaScript.
+  const isCompiled = has("tsconfig.json") || packages.includes("next");
+  const isCommonJs = language === "typescript" && app.packageJson?.type !== "module" && !isCompiled;
+  return isCommonJs ? mounts.map(toCommonJs) : mounts;
+}
+
+/** Rewrites the lines for CommonJS, which has neither `import` nor `await` at the top level. */
+function toCommonJs(mount: Mount): Mount {
+  const lines = mount.lines.map((line) =>
+    line.replace(/^import (.*) from (.*);$/, "const $1 = require($2);").replace(/^await /, ""),
+  );
+  return { ...mount, lines };
 }

@@ -241,29 +241,40 @@ test.each([
   expect(existsSync(join(folder, TARBALL))).toBe(true);
 });
 
-const depending = (name: string) => ({ "package.json": `{ "dependencies": { "${name}": "1" } }` });
+const depending = (name: string, more: object = { type: "module" }) => ({
+  "package.json": JSON.stringify({ ...more, dependencies: { [name]: "1" } }),
+});
 
 test.each<[Files, string, string]>([
   [depending("next"), "Next.js", "into app/api/stet/[...path]/route.ts"],
   [{ ...depending("next"), "src/app/page.tsx": "" }, "Next.js", "into src/app/api/stet/"],
   [{ ...depending("next"), "src/app/a": "", "app/a": "" }, "Next.js", "into app/api/stet/"],
   [depending("express"), "Express", "import { expressRoute }"],
+  [depending("express", {}), "Express", 'const { expressRoute } = require("stet-library/mount");'],
+  [depending("express", { type: "commonjs" }), "Express", "const { expressRoute } = require("],
+  [{ ...depending("express", {}), "tsconfig.json": "" }, "Express", "import { expressRoute }"],
+  [depending("next", {}), "Next.js", "import { nextRoute }"],
+  [depending("hono", {}), "Hono", "const { honoRoute } = require("],
   [depending("hono"), "Hono", "import { honoRoute }"],
   [{ "pyproject.toml": 'project.dependencies = ["FastAPI[all]>=1"]' }, "FastAPI", "import stet"],
   [{ "requirements.txt": "-r base.txt", "manage.py": "" }, "Django", "into urls.py"],
 ])("an app with %j gets the manual's line for %s", (files, framework, text) => {
   const manual = join(import.meta.dirname, "../../../../docs/reference/web-apps.md");
-  const row = new RegExp(`^\\| ${framework}[^|]*\\| \`(.*?)\` \\|`, "m");
+  const row = new RegExp(`^\\| ${framework}[^|]*\\| \`(.*?)\` \\| \`(.*?)\` \\|`, "m");
+  const [, line, command] = row.exec(readFileSync(manual, "utf8")) ?? [];
 
   const { printed } = add(files, { install: false });
 
-  expect(printed).toContain(`\n  ${row.exec(readFileSync(manual, "utf8"))?.[1]}\n`);
+  expect(printed).toContain(`\n  ${line}\n`);
+  expect(printed).toContain(`Then run "${command}".`);
   expect(printed).toContain(text);
 });
 
 test.each([
   [depending("next-auth"), "await serve({ services });"],
+  [depending("next-auth", {}), 'require("stet-library/serve");\n  serve({ services });'],
   [{ "requirements.txt": "django-environ" }, "stet.serve(services)"],
+  [{ "requirements.txt": "" }, 'Then run "stet dev -- python app.py".'],
 ])("an app with %j gets the lines of a worker", (files, line) => {
   expect(add(files, { install: false }).printed).toContain(line);
 });
