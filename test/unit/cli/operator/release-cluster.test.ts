@@ -126,7 +126,8 @@ test("names release only those services, and the answer says what is still held"
 test("every command for a cluster takes --yes", () => {
   const leaves = (command: Command): readonly Command[] =>
     command.commands.length === 0 ? [command] : command.commands.flatMap(leaves);
-  const groups = createTestProgram({}).program.commands;
+  // The command `add` prints JSON too, but works on an app's files.
+  const groups = createTestProgram({}).program.commands.filter((each) => each.name() !== "add");
   const isForCluster = ({ options }: Command) => options.some(({ long }) => long === "--json");
   const without = groups
     .flatMap(leaves)

@@ -24,9 +24,12 @@ test.each([
   ]);
 });
 
+/** Its base64 has a plus, a slash and padding. */
+const INPUT = ">>>???größer\nals!";
+
 test.each([
-  ["größer\nals", false],
-  [Buffer.from("größer\nals").toString("base64"), true],
+  [INPUT, false],
+  [Buffer.from(INPUT).toString("base64"), true],
 ])("one event ends the job, and has the call of onFailure with %j", (input, isBase64) => {
   const events = eventsAfter(
     marked({ code: 500, metadata: [], onFailure: "mark", isBase64 }, input),
@@ -34,7 +37,7 @@ test.each([
 
   const target = { service: SERVICE.service, handler: "mark" };
   expect(events).toMatchObject([
-    { kind: "fail", onFailure: { target, payload: Buffer.from("größer\nals") } },
+    { kind: "fail", onFailure: { target, payload: new TextEncoder().encode(INPUT) } },
   ]);
 });
 
@@ -44,6 +47,7 @@ test.each([
   marked({ code: "500", metadata: [] }),
   marked({ code: 500, metadata: [["row", 7]] }),
   marked({ code: 500, metadata: [], onFailure: 7 }),
+  marked({ code: 500, metadata: [], onFailure: "mark", isBase64: true }, "no base64"),
 ])("the unreadable failure %j pauses the job", (text) => {
   expect(eventsAfter(text)).toMatchObject([{ kind: "pause" }]);
 });
