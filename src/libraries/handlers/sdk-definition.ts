@@ -10,8 +10,8 @@ import { JOB_OPTIONS, type JobOptions, requireFunctions, splitJobOptions } from 
 import {
   HANDLER_OPTIONS,
   metadataOfHandler,
-  SERVICE_OPTIONS,
   type ScopeRule,
+  SERVICE_OPTIONS,
   serviceMetadata,
 } from "./metadata.ts";
 import { reportingRefusals } from "./on-error.ts";

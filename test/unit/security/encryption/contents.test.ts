@@ -1,5 +1,5 @@
 // Whatever a handler sends and gets: its contents are encrypted, and come out as they went in.
-import { stub } from "../../stub.ts";
+
 import { randomBytes } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import {
@@ -25,6 +25,7 @@ import {
   keyRingOf,
   rotateKey,
 } from "#security/encryption/key-document";
+import { stub } from "../../stub.ts";
 
 const SECRET = "very secret";
 const bytes = Buffer.from(SECRET);
