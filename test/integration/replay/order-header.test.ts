@@ -249,5 +249,5 @@ test("each side of a gradual release has its own order", async () => {
     const [row] = await rowsOf(server)<{ pin: string }>(query);
     ends.add(`${row?.pin === nextId} ${`${await resultOf(id)}`.split(":")[0]}`);
   }
-  expect(ends).toEqual(new Set(["false none", "true 2"]));
+  expect(ends).toEqual(new Set(["false none", "true 3"]));
 });

@@ -1,7 +1,7 @@
 // A short form of `make ui`: its size, and some questions, answered by keyboard in a real browser.
 // Needs the built server, and a Chromium: without one no question is asked.
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { isChromiumMissing } from "#fixtures/chromium";
 import { skipWhen } from "#fixtures/skip";
 import { QUESTIONS } from "../../product/console/questions.ts";
@@ -34,7 +34,13 @@ describe("the console answers", needsBrowser, () => {
   beforeAll(async () => {
     shop = await openShop(STEPS);
     visitor = await Visitor.start(shop.admin);
-  }, 120_000);
+    // The first list starts the SQL engine, which has a low priority and is slow on busy cores.
+    const listFailing = async () => {
+      const response = await fetch(`${shop.admin}/stet/invocations?show=failing`);
+      return ((await response.json()) as { invocations?: unknown[] }).invocations?.length ?? 0;
+    };
+    await vi.waitUntil(async () => (await listFailing()) >= 4, { timeout: 60_000, interval: 250 });
+  }, 180_000);
   afterAll(async () => {
     await visitor?.close();
     await shop?.close();

@@ -97,8 +97,12 @@ async function runTests(work: string, sdk: string | undefined, files: string[]):
     return check("another SDK", () => runCommand(tool("python"), words, { variables }));
   }
   const library = [...PYTEST, "-c", join(HERE, "pytest.ini"), TESTS, MANUAL];
+  // Many tests start Python, which would otherwise compile all packages again.
+  const cache = { PYTHONDONTWRITEBYTECODE: "", PYTHONPYCACHEPREFIX: join(BUILT, "compiled") };
   const marked = (marker: string) => () =>
-    runCommand(tool("python"), [...library, "-m", marker], { variables: { PATH, PYTHONPATH } });
+    runCommand(tool("python"), [...library, "-m", marker], {
+      variables: { PATH, PYTHONPATH, ...cache },
+    });
   const waiting = check("the library's tests that wait", marked("waits"));
   await check("the library's tests", marked("not waits"));
   await waiting;
