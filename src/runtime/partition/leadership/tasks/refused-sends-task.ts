@@ -6,7 +6,7 @@ import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
  */
 const QUIET_MS = 10_000;
 
-/** Logs a warning when a send to a stream or a signal is refused, since its sender gets no error. */
+/** Logs a warning when a stream send or a signal is refused, since its sender gets no error. */
 export function refusedSendsTask({ services }: LeaderTaskContext, logger: Logger): LeaderTask {
   const quietUntilMs = new Map<string, number>();
   const warn = (text: string, fields: Record<string, string>): void => {
