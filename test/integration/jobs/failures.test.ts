@@ -332,6 +332,7 @@ test.each<[string, typeof script]>([
 test.each<[object, number]>([
   [{ errorCode: -32_602 }, 500],
   [{ errorCode: "ENOENT" }, 500],
+  [{ errorCode: 65_535 }, 65_535],
   [{ errorCode: 404, metadata: { row: 7 } }, 404],
 ])("a terminal error with %j fails the job with the code %i", async (options, code) => {
   const { error } = await play("cut", () => Promise.reject(new stet.TerminalError("no", options)));

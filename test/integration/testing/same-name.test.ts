@@ -122,6 +122,18 @@ test.each([
   expect([result, charged.toSorted()]).toEqual([[NAMES, attempts], NAMES]);
 });
 
+test("steps of one name after timers warn once, and a single one does not", async () => {
+  await play(async (context) => {
+    for (const name of ["single", "twin", "twin", "twin"]) {
+      await sleep(5);
+      await context.step(name, () => name);
+    }
+  });
+
+  const warned = vi.mocked(console.warn).mock.calls.join();
+  expect(warned.match(/Two steps "(single|twin)"/g)).toEqual(['Two steps "twin"']);
+});
+
 test("runs of the SDK never swap", async () => {
   const result = await play((context, attempt) =>
     Promise.all(race(attempt === 2 ? "bob" : "ada", (name) => context.run("charge", () => name))),

@@ -4,9 +4,9 @@ import { watchMachineSilence } from "../../../src/node/peer-silence.ts";
 import { stub } from "../stub.ts";
 
 const NODES = [
+  { nodeId: 3, nodeName: "b" },
   { nodeId: 1, nodeName: "a" },
   { nodeId: 2, nodeName: "a.2", machine: "a" },
-  { nodeId: 3, nodeName: "b" },
 ];
 
 test.each([

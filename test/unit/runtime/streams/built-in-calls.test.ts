@@ -205,3 +205,23 @@ test("a long title of a link is shortened", () => {
 
   expect(JSON.stringify(sign.mock.lastCall)).toMatch(/"x{197}…"/);
 });
+
+test.each([
+  ["a backend's call", undefined, false, undefined],
+  ["a tenant's call", "acme", false, "acme"],
+  ["a tenant's call", "acme", true, undefined],
+])("a link of %s (%s) to a workflow, shared: %s, has the scope %s", (_, tenant, shared, scope) => {
+  const sign = vi.fn((_grant: object) => "token");
+
+  read("result", JSON.stringify({ workflow: "Order", key: "7" }), {
+    ...LINK,
+    caller: { target: { service: "Writer", handler: "write", scope: "acme" }, tenant },
+    isShared: () => shared,
+    // Later formats shorten the target to an id.
+    format: () => 5,
+    signingKeys: () => ({ sign }),
+  });
+
+  const grant = sign.mock.lastCall?.[0] as { target: { workflow: string; scope?: string } };
+  expect([grant.target.workflow, grant.target.scope]).toEqual(["Order", scope]);
+});
