@@ -249,9 +249,10 @@ def test_an_error_that_is_no_valid_text_is_bounded(stet_server: Server, place: s
     action = Mock(side_effect=ValueError("cannot read caf\udce9.csv"))
     scene.script = lambda ctx: PLACES[place](ctx, lambda: action())
 
-    stet_server.send(job, [])
-    stet_server.advance(timedelta(minutes=1))
+    _, message = failure_of(stet_server, stet_server.send(job, []))
 
+    until(lambda: scene.failures)
+    assert "cannot read caf" in message
     assert (action.call_count, len(scene.failures)) == (3, 1)
 
 
