@@ -18,7 +18,7 @@ import { errorMessage } from "#base/error-message";
 import { withCauses } from "./causes.ts";
 import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
 import { callHook, noteStart } from "./on-error.ts";
-import { endJob, endsJobs, sendFailure } from "./on-failure.ts";
+import { endJob, endsJobs, requireEndOfJobs } from "./on-failure.ts";
 import { Rounds } from "./rounds.ts";
 import { requireKnownSdk } from "./sdk-check.ts";
 import { codecsOf, isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
@@ -38,6 +38,7 @@ export class Job {
 
   constructor(context: Context, settings: JobSettings = {}) {
     requireKnownSdk();
+    if (settings.failureHandler !== undefined) requireEndOfJobs(context);
     this.#context = context;
     this.rounds = new Rounds(context);
     this.settings = settings;
@@ -67,11 +68,9 @@ export class Job {
       if (endsAtOnce || (onError ?? failureHandler)) loop.end();
       // In a replay, a result would contradict the rest of the journal.
       const thrown = await this.#fail(error, undefined, endsAtOnce || !isReplaying);
-      const terminal = terminalOf(context, thrown);
-      if (terminal === undefined || loop.hasFault) throw thrown;
-      const onFailure = this.rounds.cancellations === 0 ? failureHandler : undefined;
-      if (endsAtOnce) endJob(context, onFailure);
-      else if (onFailure !== undefined) sendFailure(context, onFailure, terminal);
+      if (endsAtOnce && terminalOf(context, thrown) !== undefined && !loop.hasFault) {
+        endJob(context, this.rounds.cancellations === 0 ? failureHandler : undefined);
+      }
       throw thrown;
     }
   }

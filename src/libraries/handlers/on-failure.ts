@@ -3,7 +3,7 @@
  * each of its steps would replay the job, and so repeat all that the job does outside steps.
  */
 import { Buffer } from "node:buffer";
-import type { Context, Serde, TerminalError } from "@restatedev/restate-sdk/fetch";
+import type { Context, Serde } from "@restatedev/restate-sdk/fetch";
 import { JOB_FAILURE_MARK, type JobFailure } from "#core/model/job-failure";
 import { JSON_SERDE } from "#libraries/client/json-serde";
 import { codecsOf, failByError } from "./sdk-internals.ts";
@@ -55,17 +55,16 @@ export function endJob(context: Context, onFailure: string | undefined): void {
   });
 }
 
-/** Starts `onFailure` if Stet cannot. It does not wait, so the send leaves with the result. */
-export function sendFailure(context: Context, onFailure: string, error: TerminalError): void {
-  const { target, scope } = context.request();
-  context.genericSend<FailedJob>({
-    service: target.service,
-    method: onFailure,
-    key: target.key ?? "",
-    ...(scope !== undefined && { scope }),
-    parameter: failedJobOf(context, error),
-    inputSerde: JSON_SERDE,
-  });
+/**
+ * A send and a result are two writes, and a crash between them would repeat the job.
+ *
+ * @throws Error, which fails the attempt before the job's code runs, unless Stet can end it at once
+ */
+export function requireEndOfJobs(context: Context): void {
+  if (endsJobs(context) || context.request().attemptHeaders.has("stet-replay-check")) return;
+  throw new Error(
+    'onFailure needs Stet 0.7.0. After its upgrade, run "stet cluster finish-upgrade"',
+  );
 }
 
 function failedJobOf(

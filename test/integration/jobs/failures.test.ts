@@ -1,10 +1,11 @@
 // The delays, inputs and edges of failing jobs, in the time of a test server.
 import * as restate from "@restatedev/restate-sdk";
-import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import * as stet from "#libraries/handlers/index";
 import { connect } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
+import { DataDirectory } from "../../../cluster/membership/data-directory.ts";
 import { defineMiddleware, defineWebhooks } from "./failures-manual.ts";
 
 type Context = stet.Context<string | undefined>;
@@ -354,6 +355,22 @@ test("a job whose input is too large for onFailure is paused, and does not run a
     .invocation((await sent.json()) as { invocationId: string })
     .status();
   expect([status.paused, ...seen]).toEqual([true, "ran"]);
+});
+
+test("until the upgrade is finished, a job with onFailure does not start", async () => {
+  const format = vi.spyOn(DataDirectory.prototype, "formatVersion", "get").mockReturnValue(7);
+  onTestFinished(() => format.mockRestore());
+  const logged: unknown[] = [];
+  script = async () => see("ran");
+  await using old = await TestServer.start({
+    services: [jobs],
+    logger: (...parts: unknown[]) => void logged.push(...parts.slice(1)),
+  });
+
+  await connect({ url: old.baseUrl() }).service<typeof jobs>("Jobs").send.cut();
+  await old.time.advance("3s");
+
+  expect([seen, logged.join()]).toEqual([[], expect.stringContaining("finish-upgrade")]);
 });
 
 test("everyCrash finds what a job does outside steps before it fails", async () => {

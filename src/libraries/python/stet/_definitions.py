@@ -224,10 +224,7 @@ class _Definition:
             require_readable(output_type, f"{owner} has no output_serde, and its result")
             others["output_serde"] = PayloadSerde(output_type, "The result")
         has_on_failure = others.pop("on_failure", None) is not None
-        is_keyed = not isinstance(self._sdk, restate.Service)
-        job = Job(
-            self.name, name, is_keyed, function, failures, others["output_serde"], has_on_failure
-        )
+        job = Job(self.name, name, function, failures, others["output_serde"], has_on_failure)
         registered = register(name=name, **others)(_with_features(job))
         io = self._sdk.handlers[name].handler_io
         if described is not None:

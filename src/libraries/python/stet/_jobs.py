@@ -29,6 +29,8 @@ ON_FAILURE_SUFFIX = "_on_failure"
 #: That handler names its job with this metadata.
 FAILURE_OF_METADATA = "library.failure-of"
 _JOB_FAILURE_MARK = "stet-job-failure"
+#: Stet sends this header once the upgrade from 0.6.0 is finished.
+_ENDS_JOBS_HEADER = "stet-failed-attempts"
 _CODE_MAX = 65_535
 _input = contextvars.ContextVar("stet input", default=b"")
 
@@ -48,7 +50,6 @@ class Job:
 
     service: str
     name: str
-    is_keyed: bool
     function: AsyncHandler
     options: FailureOptions
     output_serde: Serde[Any]
@@ -65,6 +66,11 @@ class Job:
         if isinstance(context, Features) or is_mock(context):
             # A handler or a test calls this one as a function, and gets its exceptions.
             return await host(context, start)
+        headers = context.request().attempt_headers
+        if self.has_on_failure and not headers.keys() & {_ENDS_JOBS_HEADER, "stet-replay-check"}:
+            # A send and a result are two writes, and a crash between them would repeat the job.
+            remedy = 'After its upgrade, run "stet cluster finish-upgrade"'
+            raise RuntimeError(f"on_failure needs Stet 0.7.0. {remedy}")
         failures = Failures(context, self.service, self.name, self.options)
         before = _failures.current.set(failures)
         try:
@@ -92,8 +98,7 @@ class Job:
         rounds = rounds_of(failures.context)
         if rounds is None or rounds.loop.end is not None or _is_of_core(error):
             return error
-        # Stet sends this header once the upgrade from 0.6.0 is finished.
-        ends_at_once = "stet-failed-attempts" in failures.context.request().attempt_headers
+        ends_at_once = _ENDS_JOBS_HEADER in failures.context.request().attempt_headers
         ends_at_once &= "retry" in self.options or self.has_on_failure
         if (terminal := terminal_cause(error)) is not None:
             outcome: Exception = terminal
@@ -106,24 +111,10 @@ class Job:
         if not is_cancellation and not await _is_reported(failures, error):
             is_final = isinstance(outcome, TerminalError)
             await failures.report(error, None, failures.attempt, is_final)
-        if isinstance(outcome, TerminalError):
+        if isinstance(outcome, TerminalError) and ends_at_once:
             is_due = self.has_on_failure and not rounds.cancellations
-            on_failure = self.name + ON_FAILURE_SUFFIX if is_due else None
-            if ends_at_once:
-                _end_job(failures.context, on_failure)
-            elif on_failure is not None:
-                self._send_failure(failures.context, on_failure, outcome)
+            _end_job(failures.context, self.name + ON_FAILURE_SUFFIX if is_due else None)
         return error if terminal else outcome
-
-    def _send_failure(self, context: Any, on_failure: str, error: TerminalError) -> None:
-        """Starts `on_failure` if Stet cannot."""
-        context.generic_send(
-            self.service,
-            on_failure,
-            _failed_job(context, _input.get(), error.message, error.status_code),
-            key=context.key() if self.is_keyed else None,
-            scope=context.request().scope or None,
-        )
 
 
 def _end_job(context: restate.Context, on_failure: str | None) -> None:
