@@ -27,6 +27,8 @@ test("clients of a cluster whose nodes restart one after the other see no error"
   const violations = checks.flatMap(({ name, violations }) =>
     violations.map((violation) => `${name}: ${violation}`),
   );
-  expect(violations, lines.join("\n")).toEqual([]);
+  // The summary of a run shows the first line of a message, so that names the violations.
+  const summary = violations.join("; ").replaceAll(/\s+/g, " ");
+  expect(violations, [summary, ...lines].join("\n")).toEqual([]);
   expect(restarts).toBe(3);
 });
