@@ -5,6 +5,7 @@ import contextlib
 import importlib.metadata
 import tomllib
 from collections.abc import AsyncIterator, Iterator
+from datetime import timedelta
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -78,7 +79,11 @@ async def foreign(context: restate.Context) -> str:
     return await step
 
 
-@plain.handler(metadata={"library.order": "4"})
+# Further attempts would write to the log that later tests read.
+@plain.handler(
+    metadata={"library.order": "4"},
+    invocation_retry_policy=restate.InvocationRetryPolicy(initial_interval=timedelta(hours=1)),
+)
 async def from_the_future(ctx: restate.Context) -> None:
     stet.extend(ctx)
 
@@ -162,7 +167,7 @@ def test_a_later_sdk_that_behaves_otherwise_fails_the_definition_of_a_service(
 
 def test_another_context_fails_before_its_handler_runs() -> None:
     context: Any = object.__new__(ServerInvocationContext)
-    context.request = lambda: SimpleNamespace(headers={})
+    context.request = lambda: SimpleNamespace(headers={}, attempt_headers={})
     handler: Any = handler_from_callable(branches).fn
 
     with pytest.raises(TypeError, match=r"no vm.do_progress. Install version"):
