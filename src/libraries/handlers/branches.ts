@@ -1,7 +1,8 @@
 /**
  * Branches that await timers or requests can reach their steps in another order in a replay. If
  * those steps have one name, the SDK sees no difference. So such a step marks its result with its
- * branch, and a replay compares that.
+ * branch, and a replay compares that. Not every result can have a mark, so all such steps also get
+ * a warning.
  */
 import type { RunStep, Serde } from "#libraries/client/stream-types";
 import {
@@ -79,7 +80,7 @@ export class Branches {
     const followsAwait = strays > twins.strays;
     const branch = isJson ? findBranch() : ASIDE;
     const isPlaced = hasPositions(branch);
-    if (!isPlaced && followsAwait && twins.strays > 0) this.#warnOfTwin(name);
+    if (followsAwait && twins.strays > 0) this.#warnOfTwin(name);
     this.#twins.set(name, Object.assign(twins, { count: twins.count + 1, strays }));
     twins.hasMain ||= branch === MAIN;
     if (!isJson) return undefined;

@@ -134,6 +134,15 @@ test("steps of one name after timers warn once, and a single one does not", asyn
   expect(warned.match(/Two steps "(single|twin)"/g)).toEqual(['Two steps "twin"']);
 });
 
+test("steps that fail warn in a combinator too, since a failure has no mark", async () => {
+  const decline = () => Promise.reject(new stet.TerminalError("declined"));
+  await play((context) =>
+    Promise.all(race("ada", () => context.step("decline", decline).catch(() => "declined"))),
+  );
+
+  expect(vi.mocked(console.warn).mock.calls.join()).toContain('Two steps "decline"');
+});
+
 test("runs of the SDK never swap", async () => {
   const result = await play((context, attempt) =>
     Promise.all(race(attempt === 2 ? "bob" : "ada", (name) => context.run("charge", () => name))),

@@ -2,10 +2,12 @@
 
 Tasks that await timers or requests can reach their steps in another order in a replay. If those
 steps have one name, the SDK sees no difference. So such a step appends its task's number to its
-result, as blanks that JSON ignores, and a replay compares that.
+result, as blanks that JSON ignores, and a replay compares that. Failures and the results of other
+serdes have no mark, so all such steps also get a warning.
 """
 
 import contextvars
+import logging
 import re
 import zlib
 from collections import Counter
@@ -20,6 +22,10 @@ _MARK = re.compile(rb"\r([ \t]{32})")
 _MARK_BYTES = 33
 #: The SDK writes None as no bytes. Blanks alone are no JSON, so a mark follows this.
 _NO_RESULT = b"null\n"
+_REMEDY = "Give each step a name of its own, or move those awaits into steps"
+_WARNINGS_MAX = 100
+_warned: set[str] = set()
+_logger = logging.getLogger("stet.loop")
 
 
 @dataclass
@@ -30,14 +36,32 @@ class Branches:
     shift all of them. A swap needs a second step of the name, whose result is gone.
     """
 
+    id: str
     fail: Callable[[Exception], object]
-    #: True once the attempt has used its context after a foreign await.
-    has_strayed: bool = False
+    #: This counts the foreign awaits after which the attempt has used its context.
+    strays: int = 0
+    #: For each name, this has `strays` at its last step.
+    strays_at: dict[str, int] = field(default_factory=dict)
     count: int = 0
     #: For each step whose result another has got, this has that other.
     takers: dict[tuple[str, int], tuple[str, int]] = field(default_factory=dict)
     #: These steps have got no other's result: they ran, or failed, or the journal does not say.
     innocent: set[tuple[str, int]] = field(default_factory=set)
+
+    def watch(self, name: str) -> None:
+        """Warns of a second step of a name after foreign awaits, once in a process."""
+        if self.strays == 0:
+            return
+        before, self.strays_at[name] = self.strays_at.get(name, self.strays), self.strays
+        if before < self.strays and name not in _warned and len(_warned) < _WARNINGS_MAX:
+            _warned.add(name)
+            _logger.warning(
+                '%s: Two steps "%s" follow awaits of timers, requests or the like. If they are in '
+                "parallel tasks, a replay can swap their results. %s",
+                self.id,
+                name,
+                _REMEDY,
+            )
 
     def note(self, name: str, number: int, recorded: int) -> None:
         """Fails the attempt and raises if two steps have swapped."""
@@ -49,8 +73,7 @@ class Branches:
         if step in self.takers if step == owner else self._has_lost(owner, step):
             error = RuntimeError(
                 f'Steps "{name}" of two tasks have swapped their results, since they have awaited '
-                "timers, requests or the like, which end in any order. Give each step a name of "
-                "its own, or move those awaits into steps"
+                f"timers, requests or the like, which end in any order. {_REMEDY}"
             )
             self.fail(error)
             raise error
@@ -87,6 +110,12 @@ class Branch:
 current: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("stet branch", default=None)
 
 
+def watch(name: str) -> None:
+    """Is called once the loop has admitted a step or a run of the present task."""
+    if (branch := current.get()) is not None:
+        branch.attempt.watch(name)
+
+
 class MarkingSerde(Serde[Any]):
     """Writes and reads the result of the present step, around a serde for JSON."""
 
@@ -102,7 +131,7 @@ class MarkingSerde(Serde[Any]):
 
     def serialize(self, obj: Any) -> bytes:
         data, branch = self._json.serialize(obj), self._branch
-        if not (branch and branch.attempt.has_strayed and branch.attempt.count > 1):
+        if not (branch and branch.attempt.strays > 0 and branch.attempt.count > 1):
             return data
         mark = f"\r{branch.number:032b}".encode().translate(bytes.maketrans(b"01", b" \t"))
         return (data or _NO_RESULT) + mark

@@ -111,7 +111,7 @@ class Loop:
         attempt = int(self._request.attempt_headers.get("stet-attempt", 1))
         self._is_patient = owner.is_old_order or attempt % 2 == 0
         self.family = _tasks.Family(self._sdk.seed)
-        self.root = Branch(Branches(self._fail))
+        self.root = Branch(Branches(self._request.id, self._fail))
         #: Completes when the loop has stopped. `end` then is the exception that ends the attempt.
         self.closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.end: BaseException | None = None
@@ -170,7 +170,7 @@ class Loop:
         if self.is_halted:
             return False
         self._activity += 1
-        self.root.attempt.has_strayed |= self._state != "delivering"
+        self.root.attempt.strays += self._state != "delivering"
         if self.action is not None:
             self._warn(_USE_IN_RUN)
         elif self._state == "waiting":

@@ -16,7 +16,7 @@ from restate import RunOptions, TerminalError
 from restate.exceptions import RetryableError
 
 from ._abort import Abort, InterruptedRunError, interruptible
-from ._branches import MarkingSerde
+from ._branches import MarkingSerde, watch
 from ._causes import describe, recordable, with_causes
 from ._failures import failures_of, interval
 from ._json import encode, present
@@ -111,6 +111,7 @@ class Runner:
         is_bounded = "max_attempts" in self.retries
         options: RetryOptions = {"max_attempts": 1} if is_bounded else self.retries
         before: _Progress | None = None
+        watch(name)
         while True:
             # Only a run that the journal has already can be one that was lost.
             is_replaying = self.rounds is not None and self.rounds.loop.is_replaying()

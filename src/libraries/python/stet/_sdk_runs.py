@@ -8,7 +8,7 @@ from typing import Any
 import restate
 from restate.serde import DefaultSerde
 
-from ._branches import MarkingSerde
+from ._branches import MarkingSerde, watch
 from ._failures import failures_of
 from ._retries import RetryOptions
 
@@ -70,6 +70,7 @@ def _start(
         return await failures.call_in_run(marks.name, function, has_own_retries)
 
     future = start(perform)
+    watch(marks.name)
     # Only the SDK knows which of a run's own retries is the last, so the handler reports that.
     if "on_error" in failures.options and not has_own_retries:
         failures.runs.append(future)

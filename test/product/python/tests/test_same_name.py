@@ -1,6 +1,8 @@
 """Tasks reach steps of one name after timers, and a replay has another order."""
 
 import asyncio
+import contextlib
+import re
 import subprocess
 import sys
 from collections.abc import Awaitable, Callable
@@ -10,6 +12,7 @@ from typing import Any
 import pytest
 import restate
 import stet
+from restate.serde import BytesSerde
 from stet.testing import Server
 
 from services import WAIT, fail_once, play
@@ -55,6 +58,34 @@ def test_each_task_runs_its_step_once(stet_server: Server, way: str, has_result:
 
     assert (charged, result) == (NAMES, NAMES if has_result else [None, None])
     assert len(attempts) == 3
+
+
+@pytest.mark.parametrize("way", ["step", "failure", "serde"])
+def test_steps_of_one_name_after_timers_warn_once(
+    stet_server: Server, caplog: pytest.LogCaptureFixture, way: str
+) -> None:
+    def work() -> Any:
+        if way == "failure":
+            raise stet.TerminalError("declined")
+        return b"" if way == "serde" else None
+
+    async def script(ctx: stet.ObjectContext) -> None:
+        async def run(name: str) -> None:
+            options = restate.RunOptions(serde=BytesSerde())
+            with contextlib.suppress(stet.TerminalError):
+                await (
+                    ctx.run_typed(name, work, options) if way == "serde" else ctx.step(name, work)
+                )
+
+        for name in ("single", "twin", "twin", "twin"):
+            await asyncio.sleep(0.1)
+            await run(f"{name} {way}")
+        for _ in range(2):
+            await run(f"loop {way}")
+
+    play(stet_server, script).result()
+
+    assert re.findall(r'Two steps "(.*?)"', caplog.text) == [f"twin {way}"]
 
 
 @pytest.mark.parametrize("sentry", ["before", "after"])
