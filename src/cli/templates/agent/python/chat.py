@@ -10,7 +10,6 @@ from datetime import datetime, timedelta
 from typing import Literal
 
 import stet
-from restate import TerminalError
 
 import orders
 from events import Approval, Decision, End, Event, Outcome, Question, Start, Text
@@ -61,7 +60,8 @@ async def watch(ctx: stet.ObjectSharedContext) -> stet.SharedStream:
 async def ask(ctx: stet.ObjectSharedContext, text: str) -> None:
     """Shows a question at once. Its answer waits for the earlier ones."""
     if not text.strip() or len(text) > QUESTION_CHARACTERS_MAX:
-        raise TerminalError(f"A question needs 1 to {QUESTION_CHARACTERS_MAX} characters.", 400)
+        message = f"A question needs 1 to {QUESTION_CHARACTERS_MAX} characters."
+        raise stet.TerminalError(message, 400)
     question = Question(str(ctx.uuid()), text)
     await events_of(ctx).append(question)
     ctx.object_send(answer, ctx.key(), question)
@@ -95,7 +95,7 @@ async def answer(ctx: stet.ObjectContext, question: Question) -> None:
             await converse(stoppable, history)
     except stet.CancelledError:
         raise
-    except TerminalError as error:
+    except stet.TerminalError as error:
         if isinstance(error, stet.LimitError) and error.budget:
             await end_turn(ctx, "refused", error.budget.resets_at)
         elif isinstance(error, stet.ProviderError) and error.kind == "hopeless":
@@ -166,18 +166,18 @@ async def converse(ctx: stet.ObjectContext, history: list[Message]) -> None:
         messages.append(reply.message())
         for call, result in zip(reply.calls, results, strict=True):
             messages.append({"role": "tool", "tool_call_id": call.id, "content": str(result)})
-    raise TerminalError(f"The model still calls tools after {REQUESTS_MAX} requests.")
+    raise stet.TerminalError(f"The model still calls tools after {REQUESTS_MAX} requests.")
 
 
 async def run_tool(ctx: stet.ObjectContext, call: ToolCall) -> str:
     """Returns a text for the model. The model reads the message of an error too."""
     order = json.loads(call.input).get("order")
     if type(order) is not int:
-        raise TerminalError("The order must be a whole number.")
+        raise stet.TerminalError("The order must be a whole number.")
     if call.name == "find_order":
         return await ctx.step(f"find order {order}", orders.find, ctx.tenant, order, max_attempts=3)
     if call.name != "refund":
-        raise TerminalError(f"There is no tool {call.name}.")
+        raise stet.TerminalError(f"There is no tool {call.name}.")
     ctx.object_send(refund, ctx.key(), order)
     return f"A manager has to approve the refund of order {order}."
 

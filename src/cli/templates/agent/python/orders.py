@@ -2,7 +2,7 @@
 
 import asyncio
 
-from restate import TerminalError
+from stet import TerminalError
 
 
 async def find(tenant: str, order: int) -> str:

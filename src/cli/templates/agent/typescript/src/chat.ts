@@ -1,6 +1,5 @@
 // The agent. Each conversation is an object of a tenant, with one stream that its pages follow.
 // Its key names its user, as in `users/ada/7`, so only that user's token reaches it.
-import { CancelledError, type InvocationId, TerminalError } from "@restatedev/restate-sdk";
 import * as stet from "stet-library";
 import { askModel, estimateTokens, type Message, type ToolCall } from "./model.ts";
 import { shop } from "./shop.ts";
@@ -36,7 +35,7 @@ interface State {
   touched: number;
   history: Message[];
   /** The turn that is being answered. Its text is in the stream, after `offset`. */
-  turn: { id: string; invocation: InvocationId; offset: string };
+  turn: { id: string; invocation: stet.InvocationId; offset: string };
 }
 
 export type Chat = typeof chat;
@@ -55,7 +54,7 @@ export const chat = stet.object({
     ask: stet.shared(async (context, text: string): Promise<void> => {
       if (typeof text !== "string" || text.trim() === "" || text.length > QUESTION_CHARACTERS_MAX) {
         const message = `A question needs 1 to ${QUESTION_CHARACTERS_MAX} characters.`;
-        throw new TerminalError(message, { errorCode: 400 });
+        throw new stet.TerminalError(message, { errorCode: 400 });
       }
       const id = context.rand.uuidv4();
       await eventsOf(context).append({ type: "question", id, text });
@@ -87,7 +86,8 @@ export const chat = stet.object({
         await context.stoppable((context) => converse(context, history));
         await endTurn(context, { outcome: "answered" });
       } catch (error) {
-        if (!(error instanceof TerminalError) || error instanceof CancelledError) throw error;
+        if (!(error instanceof stet.TerminalError)) throw error;
+        if (error instanceof stet.CancelledError) throw error;
         const ending = endingOf(error);
         // In the history, this question would make the model reject all later ones too.
         if (ending.outcome === "rejected") context.set("history", history.slice(0, -1));
@@ -156,18 +156,18 @@ async function converse(context: stet.ObjectContext<State>, history: Message[]):
       messages.push({ role: "tool", tool_call_id: calls[index].id, content });
     }
   }
-  throw new TerminalError(`The model still calls tools after ${REQUESTS_MAX} requests.`);
+  throw new stet.TerminalError(`The model still calls tools after ${REQUESTS_MAX} requests.`);
 }
 
 /** Returns a text for the model. The model reads the message of an error too. */
 async function runTool(context: stet.ObjectContext<State>, call: ToolCall): Promise<string> {
   const { order } = JSON.parse(call.input);
-  if (!Number.isInteger(order)) throw new TerminalError("The order must be a whole number.");
+  if (!Number.isInteger(order)) throw new stet.TerminalError("The order must be a whole number.");
   if (call.name === "find_order") {
     const find = ({ signal }: stet.StepRun) => shop.find(context.tenant, order, signal);
     return await context.step(`find order ${order}`, find, { maxRetryAttempts: 3 });
   }
-  if (call.name !== "refund") throw new TerminalError(`There is no tool ${call.name}.`);
+  if (call.name !== "refund") throw new stet.TerminalError(`There is no tool ${call.name}.`);
   context.objectSendClient(chat, context.key).refund(order);
   return `A manager has to approve the refund of order ${order}.`;
 }
@@ -183,7 +183,7 @@ function eventsOf(context: stet.Features & { key: string }): stet.Stream<ChatEve
   return context.stream(context.key);
 }
 
-function endingOf(error: TerminalError): Ending {
+function endingOf(error: stet.TerminalError): Ending {
   const resetsAt = error instanceof stet.LimitError ? error.budget?.resetsAt : undefined;
   if (resetsAt) return { outcome: "refused", resetsAt };
   const isHopeless = error instanceof stet.ProviderError && error.kind === "hopeless";

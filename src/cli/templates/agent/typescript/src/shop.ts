@@ -1,6 +1,6 @@
 // A STAND-IN for the shop's own systems, which the agent's tools call inside their steps.
 import { setTimeout as sleep } from "node:timers/promises";
-import { TerminalError } from "@restatedev/restate-sdk";
+import { TerminalError } from "stet-library";
 
 export const shop = {
   async find(_tenant: string, order: number, signal: AbortSignal): Promise<string> {
