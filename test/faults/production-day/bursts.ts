@@ -125,6 +125,7 @@ export class Bursts {
     this.#start("spender", [random.pick(ALL)], 1, (user) =>
       users.overspend({ ...user, tenant: user.name }),
     );
+    if (this.#client.site.confinesTenants) this.#startExactly("snoop", [balanced], 1, users.snoop);
     if (!this.#client.site.hasFanOut) return;
     this.#startExactly("mailing", [DEPLOYMENTS.http1, random.pick(ALL)], 1, (user) =>
       users.mailing({ ...user, tenant: tenant() }, 40),

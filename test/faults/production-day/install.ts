@@ -31,6 +31,8 @@ export interface Installation {
   readonly hasServe: boolean;
   /** False for a release that ignores declared schedules. */
   readonly hasSchedules: boolean;
+  /** False for a release in which a tenant's call can leave its tenant. */
+  readonly confinesTenants: boolean;
   readonly probes: { readonly startup: Probe; readonly readiness: Probe };
 }
 
@@ -68,6 +70,9 @@ export function install(checkout: string, folder: string): Installation {
     hasOnFailure: existsSync(join(checkout, "docs/failures.md")),
     hasSchedules: libraryHas("schedules-in-code"),
     sortsErrors: libraryHas("ProviderError"),
+    confinesTenants:
+      checkout === REPOSITORY ||
+      readFileSync(join(checkout, "docs/errors.md")).includes("SIGNAL_REFUSED"),
     hasServe: existsSync(join(checkout, "docs/workers.md")),
     probes: readProbes(checkout),
   };

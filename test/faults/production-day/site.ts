@@ -113,6 +113,10 @@ export class Site {
     return this.isStet && this.#installation.hasSchedules;
   }
 
+  get confinesTenants(): boolean {
+    return this.isStet && this.#installation.confinesTenants;
+  }
+
   get sortsErrors(): boolean {
     return this.isStet && this.#installation.sortsErrors;
   }

@@ -210,6 +210,21 @@ async function follow({ client, login }: User, stream: string): Promise<readonly
   }
 }
 
+/** Names a tenant's stream to a service without a scope. Only that tenant's user may get it. */
+export function snoop(visitor: User): Promise<void> {
+  const { client, name } = visitor;
+  const stream = `@${name}-owner/notes`;
+  const isShownTo = async (tenant: string): Promise<boolean> => {
+    const user = await logIn({ ...visitor, tenant });
+    return JSON.stringify(await invoke(user, "Shop/peek", { stream })).includes("secret");
+  };
+  return client.track(name, [], async () => {
+    await client.json(`/stet.streams/${stream}`, { method: "PUT", body: ["secret"] });
+    same(await isShownTo(`${name}-owner`), true);
+    if (await isShownTo(`${name}-other`)) throw new Error("it has read another tenant's stream");
+  });
+}
+
 /** Spends a tenant's whole budget with one answer. The next one has to be refused unpaid. */
 export async function overspend(user: User): Promise<void> {
   await ask(user, 10, BUDGET_TOKENS);

@@ -85,6 +85,12 @@ const shop = restate.service({
       );
       return `${digests.join()}\n${converted}`;
     },
+    /** Reads the stream that its caller names. The service has no `stet.scope`. */
+    peek: (context: restate.Context, { stream }: Input<{ stream: string }>) =>
+      context.genericCall({
+        ...{ service: "stet.streams", method: "read", key: stream, parameter: { wait: false } },
+        ...{ inputSerde: restate.serde.json, outputSerde: restate.serde.json },
+      }),
     page: async (context: restate.Context, { call, text }: Input<{ text: string }>) => {
       await step(context, call, "index");
       return digest(text);
