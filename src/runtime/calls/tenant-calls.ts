@@ -7,13 +7,33 @@
  */
 import { hash } from "node:crypto";
 import { MISSING_LIMIT_PART } from "#core/model/flow/limit-scopes";
-import { type InvocationTarget, isEventService } from "#core/model/index";
+import {
+  type DeploymentPin,
+  type InvocationMetadata,
+  type InvocationTarget,
+  isEventService,
+} from "#core/model/index";
 import { keyPrefixOfUser } from "#core/model/security/end-user-keys";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
 
 const CONFINED = "a call with a tenant's or an end user's token stays in its scope";
 const REMEDY = 'To name another, give the calling service stet.scope = "shared"';
+
+/** Returns a stored invocation's handler as its commands were resolved, to read its journal. */
+export function callingHandlerOf(
+  { target, flow }: Pick<InvocationMetadata, "target" | "flow">,
+  pin: DeploymentPin | undefined,
+  schema: SchemaView,
+): CallingHandler {
+  const { service, handler } = target;
+  // Take the `stet.scope` rule from the deployment that the invocation ran on. If the registry no
+  // longer has it, use the latest revision's.
+  const known = schema.forAcceptedCalls ?? schema;
+  const pinned = pin && known.resolvePinnedHandler(pin.deploymentId, service, handler);
+  const { scopeRule, isShared } = pinned ?? schema.resolveHandler(service, handler) ?? {};
+  return { target, scopeRule, tenant: isShared ? undefined : flow?.tenant };
+}
 
 /** Returns the reason why a handler may not call a service in this scope, if there is one. */
 export function findTenantCallProblem(
@@ -33,7 +53,7 @@ export function findTenantCallProblem(
 
 /** Returns the prefix that separates a tenant's idempotency keys outside its scope. */
 export function keyPrefixOfTenant(
-  { tenant }: CallingHandler,
+  { tenant }: Pick<CallingHandler, "tenant">,
   { scope }: Pick<InvocationTarget, "scope">,
 ): string | undefined {
   if (!tenant || scope !== undefined) return undefined;

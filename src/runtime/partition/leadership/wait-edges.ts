@@ -19,9 +19,13 @@ import { findPausedQueuePath } from "#core/state-machine/flow-control/paused-que
 import { scopeAndLimitPaths } from "#core/state-machine/flow-control/ticket-plan";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { Inspector } from "../inspection/inspectors.ts";
-import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
+import {
+  awaitedCompletionIds,
+  type OpenCall,
+  OpenCallSearch,
+  otherCalleesOf,
+} from "../lost-waits/open-calls.ts";
 import type { BoundStage } from "./app-bound-gate.ts";
 
 /**
@@ -122,13 +126,10 @@ function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
   const isAwaited = ({ completionId }: { readonly completionId: number | undefined }) =>
     completionId !== undefined && completions?.has(completionId) !== false;
   const permits = claims?.permits.filter(isAwaited) ?? [];
-  const { scope } = status.metadata.target;
-  // The journal does not say whether an attach command inherited the caller's scope, so follow both
-  // possible callees.
-  const calleesOf = ({ calleeId, named }: OpenCall) =>
-    named && scope !== undefined
-      ? [calleeId, invocationIdOfLookupKey({ ...named, scope })]
-      : [calleeId];
+  const calleesOf = ({ calleeId, named }: OpenCall) => [
+    calleeId,
+    ...otherCalleesOf(named, status.metadata),
+  ];
   return {
     levels: [...new Set(permits.flatMap(({ path }) => levelsOf(path)))],
     next: openCallsOf(state, reader, status).filter(isAwaited).flatMap(calleesOf),

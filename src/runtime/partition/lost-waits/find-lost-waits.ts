@@ -8,7 +8,7 @@ import {
   type WaitList,
   type WaitsPage,
 } from "./inspectors.ts";
-import type { CallWait } from "./wait.ts";
+import { type CallWait, resultReceiverKeyOf } from "./wait.ts";
 
 /** Number of suspected waits that are confirmed in one batch. */
 const CHECKED_MAX = 2_000;
@@ -86,7 +86,7 @@ async function confirm(
 
 /**
  * Sends each wait to the filter inspector `name` on its callee's partition, and returns the waits
- * that pass.
+ * that pass. A wait with several possible callees has to pass for each of them.
  */
 async function askCallees(
   inspection: InspectorClient,
@@ -97,7 +97,13 @@ async function askCallees(
   const answers = Array.from(byPartition, ([partitionId, waits]) =>
     filter(inspection, { partitionId, name, waits }),
   );
-  return (await Promise.all(answers)).flat();
+  const passed = (await Promise.all(answers)).flat();
+  const next = passed.flatMap(({ otherCalleeIds: [calleeId, ...otherCalleeIds] = [], ...wait }) =>
+    calleeId === undefined ? [] : { ...wait, calleeId, otherCalleeIds },
+  );
+  if (next.length === 0) return passed;
+  const left = new Set((await askCallees(inspection, name, next)).map(resultReceiverKeyOf));
+  return passed.filter((it) => !it.otherCalleeIds?.length || left.has(resultReceiverKeyOf(it)));
 }
 
 async function filter(

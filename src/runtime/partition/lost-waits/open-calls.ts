@@ -4,6 +4,7 @@ import {
   decodeNotification,
   type Future,
   type InvocationId,
+  type InvocationMetadata,
   isInvocationlessService,
   isNotificationType,
   type JournalEntry,
@@ -11,11 +12,30 @@ import {
 } from "#core/model/index";
 import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
 import { type InvocationLookupKey, invocationIdOfLookupKey } from "#runtime/calls/call-subject";
+import { ownScopeOf } from "#runtime/calls/inherited-scope";
+import { keyPrefixOfTenant } from "#runtime/calls/tenant-calls";
 import type { CallWait } from "./wait.ts";
 
 export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
   /** The target of an attach command, if the handler gave it by name and without a scope. */
   readonly named?: InvocationLookupKey | undefined;
+}
+
+/**
+ * Returns the ids that an attach by name may have reached instead of its `calleeId`. The journal
+ * does not say whether it inherited the caller's scope, or used a tenant's own idempotency key.
+ */
+export function otherCalleesOf(
+  named: OpenCall["named"],
+  { target, flow }: Pick<InvocationMetadata, "target" | "flow">,
+): readonly InvocationId[] {
+  if (named === undefined) return [];
+  const caller = { target, tenant: flow?.tenant };
+  const scope = ownScopeOf(caller);
+  const ids = scope === undefined ? [] : [invocationIdOfLookupKey({ ...named, scope })];
+  const outside = { ...named, scope: undefined };
+  const keyPrefix = named.kind === "workflow" ? undefined : keyPrefixOfTenant(caller, outside);
+  return keyPrefix === undefined ? ids : [...ids, invocationIdOfLookupKey(outside, keyPrefix)];
 }
 
 export function awaitedCompletionIds({ completions, nested }: Future): Set<number> {

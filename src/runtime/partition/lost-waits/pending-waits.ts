@@ -8,10 +8,14 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
-import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { PartitionTables, StoredInvocation } from "#runtime/partition-store/index";
 import { filterUnknownToCallee } from "./answers.ts";
-import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "./open-calls.ts";
+import {
+  awaitedCompletionIds,
+  type OpenCall,
+  OpenCallSearch,
+  otherCalleesOf,
+} from "./open-calls.ts";
 import type { CallWait } from "./wait.ts";
 
 /** A page of the waits of a partition. */
@@ -88,15 +92,19 @@ async function waitsOf(
   const awaited = status.kind === "suspended" ? awaitedCompletionIds(status.awaiting) : undefined;
   if (awaited?.size === 0) return [];
   const callerId = invocationIdFromBytes(id);
-  const { scope } = status.metadata.target;
   const waits: CallWait[] = [];
   for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
     const wait = { callerId, ...started, ...call };
+    const otherCalleeIds = otherCalleesOf(named, status.metadata);
+    // The callee of a tenant's attach may be in any partition, so the search asks for each.
+    if (status.metadata.flow?.tenant && otherCalleeIds.length > 0) {
+      waits.push({ ...wait, otherCalleeIds });
+      continue;
+    }
     // An attach command may have inherited the caller's scope, which the journal does not record.
     // Assume that it did if the callee in that scope, which is in this partition, lists the caller
     // as waiting.
-    const inScope = scope &&
-      named && { ...wait, calleeId: invocationIdOfLookupKey({ ...named, scope }) };
+    const inScope = otherCalleeIds[0] && { ...wait, calleeId: otherCalleeIds[0] };
     waits.push(
       inScope && (await filterUnknownToCallee(tables, [inScope])).length === 0 ? inScope : wait,
     );

@@ -4,11 +4,19 @@ import { COMMAND_TYPES, type InvocationId, invocationIdFromBytes } from "#core/m
 import { TestPartition } from "#fixtures/partition";
 import { invoke, local, PIN, suspend, target, workflowTarget } from "#fixtures/partition-commands";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
-import type { InspectionRequest, InspectorClient } from "#runtime/partition/index";
+import { keyPrefixOfTenant } from "#runtime/calls/tenant-calls";
+import type {
+  InspectedPartition,
+  InspectionRequest,
+  InspectorClient,
+} from "#runtime/partition/index";
+import { inspectWaitEdges } from "#runtime/partition/leadership/wait-edges";
 import { findLostWaits } from "#runtime/partition/lost-waits/find-lost-waits";
+import { WAIT_INSPECTORS } from "#runtime/partition/lost-waits/inspectors";
 import { LostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
 import { readCallWaitsPage } from "#runtime/partition/lost-waits/pending-waits";
 import type { CallWait } from "#runtime/partition/lost-waits/wait";
+import { stub } from "../../stub.ts";
 
 const WAIT: CallWait = {
   callerId: "inv_caller" as InvocationId,
@@ -168,3 +176,54 @@ test.each(["acme", undefined])(
     expect(waits).toMatchObject([{ callerId: id, calleeId: runIn(scope) }]);
   },
 );
+
+describe("a tenant's attach by idempotency key, from outside its scope,", () => {
+  const named = { service: "S", handler: "h", key: undefined, idempotencyKey: "i" };
+  const idIn = (scope?: string, tenant?: string) =>
+    invocationIdOfLookupKey(
+      { kind: "idempotent-request", ...named, scope },
+      keyPrefixOfTenant({ tenant }, { scope }),
+    );
+  const id = local("caller");
+
+  /** Unless `isDelivered`, the attach leaves the partition and is lost. */
+  async function attachTo(targetId: InvocationId, isDelivered: boolean) {
+    const partition = await TestPartition.open(
+      undefined,
+      undefined,
+      (it) => isDelivered || it === id,
+    );
+    if (isDelivered) await partition.apply(invoke(targetId));
+    await partition.apply(invoke(id, { flow: { cost: [], tenant: "acme" } }));
+    // This is `named` without a scope, for the completion 1.
+    const body = Buffer.from("1a090a01531a01682201695801", "hex");
+    const command = { kind: "attach-invocation", targetId, completionId: 1 } as const;
+    const type = COMMAND_TYPES.attachInvocation;
+    const attach = { kind: "command", type, body, requiresAck: false, command } as const;
+    await partition.attempt(id, PIN, attach, suspend(1));
+    const { store } = partition;
+    await partition.apply({ kind: "truncate-outbox", upTo: store.outbox.numbers.outboxSequence });
+    const inspected: InspectedPartition = stub({
+      readStored: store.readStored.bind(store),
+      tables: () => partition.tables(),
+      attemptOf: () => undefined,
+    });
+    const inspect = async ({ name, request }: InspectionRequest) =>
+      Buffer.from(JSON.stringify(await WAIT_INSPECTORS.get(name)?.(inspected, request)));
+    return {
+      lost: await found(stub({ allPartitionIds: [0], partitionOf: () => 0, inspect })),
+      edges: await inspectWaitEdges(inspected, { ids: [id], offset: 0 }),
+    };
+  }
+
+  test.each([
+    ["the tenant's own key", idIn(undefined, "acme")],
+    ["the inherited scope", idIn("acme")],
+    ["a shared service's key", idIn()],
+  ])("is followed to %s, and is lost only without it", async (_, targetId) => {
+    const edges = [{ id, next: expect.arrayContaining([targetId]) }];
+
+    expect(await attachTo(targetId, true)).toMatchObject({ lost: [], edges });
+    expect((await attachTo(targetId, false)).lost).toEqual([id]);
+  });
+});
