@@ -107,6 +107,8 @@ export interface InvocationView extends TargetView {
   readonly missing_code?: MissingDeploymentView | null;
   readonly idempotency_key: string | null;
   readonly limit_key: string | null;
+  /** The scope of all streams that the handler uses, if a tenant's token confines it to one. */
+  readonly confined_to?: string;
   readonly called_by: InvocationLink | null;
   /** The origin of a call that no handler made: `ingress`, `expiry`, or a subscription's id. */
   readonly came_by: string | null;

@@ -24,13 +24,14 @@ export function streamNameOfTarget(target: Target | null | undefined): string | 
 
 /**
  * Returns a stream's full name, adding the handler's scope (`@scope/name`) if it applies. That
- * depends on `rule`, the `stet.scope` metadata of the handler's service.
+ * depends on the token of the call, and on `rule`, the `stet.scope` metadata of its service.
  */
 export function qualifyStreamName(
   name: string,
-  scope: string | null,
+  { scope, confined_to }: { readonly scope: string | null; readonly confined_to?: string },
   rule: string | undefined,
 ): string {
+  if (confined_to !== undefined) return qualifyStreamName(name, { scope: confined_to }, "confined");
   if (scope === null || rule === undefined || rule === "shared") return name;
   if (name.startsWith(`@${scope}/`)) return name;
   return name.startsWith("@") && !rule.includes("confined") ? name : `@${scope}/${name}`;

@@ -14,7 +14,6 @@ import {
   rerunTagOf,
   streamIdOf,
 } from "#core/model/index";
-import { owningTenantOf } from "#core/model/security/tenant-of-call";
 import { stripStreamScopePrefix } from "#runtime/calls/inherited-scope";
 import {
   type InvocationWait,
@@ -49,6 +48,8 @@ export interface InspectedInvocation {
   readonly keyQueue: KeyQueue;
   readonly positions?: QueuePositions | undefined;
   readonly isHeld?: ((service: string) => boolean) | undefined;
+  /** The scope to which a tenant's token confines the handler. */
+  readonly confinedTo?: string | undefined;
 }
 
 /** From this protocol version on, handlers report what they await. */
@@ -206,10 +207,12 @@ function waitForSignal({ id, status }: InspectedInvocation, signal: number | str
  * record that the read inherited the invocation's scope, so this looks for the invocation among the
  * scoped stream's waiters.
  */
-function withScope(key: string, { id, status, state }: InspectedInvocation): string {
-  const scope = owningTenantOf(status.metadata);
-  if (scope === "") return key;
+function withScope(key: string, { id, status, state, confinedTo }: InspectedInvocation): string {
+  const scope = confinedTo ?? status.metadata.target.scope;
+  if (scope === undefined) return key;
   const name = stripStreamScopePrefix(key, scope);
+  // A tenant's call may run outside its scope, and so in another partition than the stream.
+  if (confinedTo !== undefined) return `@${scope}/${name}`;
   const { waiting = [] } = state.streams.head(streamIdOf({ scope, name })) ?? {};
   return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : key;
 }

@@ -22,6 +22,8 @@ import {
   resultExpiresAtMs,
   serviceInstanceKeyOf,
 } from "#core/model/index";
+import { ownScopeOf } from "#runtime/calls/inherited-scope";
+import { callingHandlerOf } from "#runtime/calls/tenant-calls";
 import {
   type InspectedPartition,
   type InspectorClient,
@@ -145,6 +147,7 @@ function viewFieldsOf(
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   const attempt = status.kind === "invoked" ? attemptOf(id, status) : undefined;
+  const confinedTo = confiningScopeOf(status, schema);
   const { waitingFor, needs, omitted } = findInvocationWaits({
     id,
     status,
@@ -153,6 +156,7 @@ function viewFieldsOf(
     keyQueue,
     positions,
     isHeld,
+    confinedTo,
   });
   const { metadata } = status;
   const { invokedBy, restartedFrom } = metadata;
@@ -184,6 +188,7 @@ function viewFieldsOf(
     missing_code: missingHandlerViewOf(status, attempt, schema),
     idempotency_key: metadata.idempotencyKey ?? null,
     limit_key: metadata.limitKey ?? null,
+    ...(confinedTo !== undefined && { confined_to: confinedTo }),
     called_by:
       invokedBy.kind === "service"
         ? (linkToInvocation(state, invokedBy.invocationId, {
@@ -196,6 +201,12 @@ function viewFieldsOf(
     answered_by: metadata.flow?.group?.runId ?? null,
     ...(trace && { trace }),
   };
+}
+
+function confiningScopeOf(status: InvocationStatus, schema: SchemaSnapshot): string | undefined {
+  if (status.metadata.flow?.tenant === undefined) return undefined;
+  const caller = callingHandlerOf(status.metadata, pinOf(status), schema);
+  return caller.tenant === undefined ? undefined : ownScopeOf(caller);
 }
 
 function cameBy({ invokedBy, isExpiry }: InvocationStatus["metadata"]): string | null {

@@ -10,6 +10,7 @@ import {
 } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import { selectJournalPrefix } from "#core/state-machine/journal-prefix";
+import { callingHandlerOf } from "#runtime/calls/tenant-calls";
 import type { BuiltInCallParser } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { PartitionRequest } from "../client.ts";
@@ -32,15 +33,7 @@ export function findOpenStreamWriters(
   if (status?.kind !== "completed" || status.journalLength === 0) return [];
   const entries = selectJournalPrefix(state.journals, invocationId, from);
   const { calleeIds, failed } = readCompletions(entries);
-  const { target } = status.metadata;
-  const deploymentId = status.pin?.deploymentId;
-  const { service, handler } = target;
-  // Take the `stet.scope` rule from the deployment that the invocation ran on. If the registry no
-  // longer has it, use the latest revision's.
-  const known = schema.forAcceptedCalls ?? schema;
-  const pinned = deploymentId && known.resolvePinnedHandler(deploymentId, service, handler);
-  const { scopeRule, isShared } = (pinned || schema.resolveHandler(service, handler)) ?? {};
-  const caller = { target, scopeRule, tenant: isShared ? undefined : status.metadata.flow?.tenant };
+  const caller = callingHandlerOf(status.metadata, status.pin, schema);
   const open = new Map<string, StreamRequest>();
   for (const entry of entries.slice(0, from + 1)) {
     const command = decodeCallEntry(entry);
