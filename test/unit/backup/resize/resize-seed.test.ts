@@ -1,9 +1,21 @@
 import { describe, expect, test } from "vitest";
 import { resizeSeed } from "#backup/resize/resize-seed";
-import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import { type InvocationId, invocationIdFromBytes, mintInvocationId } from "#core/model/index";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import { MemoryEngine } from "#engine";
-import { PARTITION_ID, TestPartition } from "#fixtures/partition";
-import { bytes, eventRule, invoke, local, requestId, schedule } from "#fixtures/partition-commands";
+import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
+import { effectsOf, PARTITION_ID, TestPartition } from "#fixtures/partition";
+import {
+  bytes,
+  END,
+  eventRule,
+  invoke,
+  local,
+  output,
+  requestId,
+  schedule,
+  target,
+} from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { TABLES } from "#runtime/partition-store/keys";
 import { liveStory } from "../../../simulation/stored-data/story.ts";
@@ -102,6 +114,31 @@ test("a schedule moves with its timer, and one that is created again repeats no 
     timers: [{ kind: "schedule", timeMs: 5_000, scheduleId }],
     calledUpToMs: 4_000,
   });
+});
+
+test.each([
+  ["slots", { kind: "limit", pattern: "*", concurrency: 1 } as const],
+  ["tickets", limitRule("*", { concurrency: 1 })],
+])("the %s of a tenant that is named like a limit move with its calls", async (_, rule) => {
+  let cluster = await PlainCluster.empty(1);
+  await cluster.applyEverywhere({ kind: "update-rules", rules: [rule, WAIT_RULE] });
+  const to = target({ scope: "model" });
+  const idOf = (number: number) => mintInvocationId(to, 0, new Uint8Array(16).fill(number));
+  const [first, second] = [idOf(1), idOf(2)];
+  for (const id of [first, second]) {
+    await cluster
+      .of(id)
+      .apply(invoke(id, { target: to, flow: { cost: [], scopeLevel: "@model" } }));
+  }
+
+  cluster = await cluster.resized(7);
+
+  const home = cluster.of(coordinatorIdOf("@model"));
+  const slots = cluster.partitions.map((it) => it.read(({ flow }) => flow.slotsInUse("@model")));
+  expect(await Promise.all(slots)).toEqual(cluster.partitions.map((it) => (it === home ? 1 : 0)));
+  expect((await home.invocation(second))?.kind).toBe("inboxed");
+  const effects = await home.attempt(first, output(), END);
+  expect(effectsOf(effects, "invoke")).toMatchObject([{ invocationId: second }]);
 });
 
 test("partitions with different rules keep every pause and event, each once", async () => {

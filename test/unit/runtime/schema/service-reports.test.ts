@@ -574,3 +574,17 @@ describe("finishing an upgrade", () => {
     expect(effects.map(({ subject, text }) => `${subject}: ${text}`)).toEqual(lines);
   });
 });
+
+test.each([
+  [["app.Old"], 1],
+  [["app.Old", "app.Mail"], 0],
+])("with the rules %j, an app's oldest service has %i warnings of a former one", (rules, count) => {
+  const mail = service("Mail", { "stet.app-concurrency": "2" });
+
+  const { warnings } = reportOf(
+    mail,
+    rules.map((pattern) => rule(pattern)),
+  );
+
+  expect(warnings.filter((text) => text.includes("app.Old bounds no app"))).toHaveLength(count);
+});
