@@ -290,6 +290,11 @@ export class NodePartitions {
       metrics: partitionMetrics(metrics, createLimitRefusalRecorder(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
       builtIn: this.builtIn,
+      onSignalRefused: ({ service, targetId, tenant }) => {
+        const sender = tenant === "" ? "an end user without a scope" : `the tenant ${tenant}`;
+        const detail = `the last was from ${sender} to ${targetId}`;
+        this.#node.conditions.report("SIGNAL_REFUSED", { service, detail });
+      },
       peers: {
         nodeId: started.membership.self.nodeId,
         calls: started.calls,

@@ -81,4 +81,16 @@ export const SERVICE_NOTICES = {
       "Invocations on its earlier deployments stay unconfined until they end",
     holdsMs: HOUR_MS,
   },
+  // This is no warning, since a tenant's input can cause it, and must not hold up an upgrade.
+  SIGNAL_REFUSED: {
+    component: "partition",
+    severity: "notice",
+    meaning:
+      "Stet dropped a signal, cancellation or awakeable's result in the last hour, because a " +
+      "tenant's call sent it outside its tenant",
+    action:
+      'If it should arrive, give the sending service stet.scope = "shared", and send it again. ' +
+      "Until then, the target may keep waiting",
+    holdsMs: HOUR_MS,
+  },
 } as const;

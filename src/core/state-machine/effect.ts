@@ -63,7 +63,13 @@ export type Effect =
       readonly message: string;
     }
   /** A tenant's handler has signalled an invocation outside its tenant, and gets no error. */
-  | { readonly kind: "signal-refused"; readonly targetId: InvocationId; readonly tenant: string }
+  | {
+      readonly kind: "signal-refused";
+      readonly targetId: InvocationId;
+      /** The service of the target. */
+      readonly service: string;
+      readonly tenant: string;
+    }
   /**
    * Tells the leader to check a service for expired objects. `timeMs` is the due time of a new
    * expiry, 0 if the service's expiry rule has changed, or undefined if one of its expiry handlers

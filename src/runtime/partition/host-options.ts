@@ -12,7 +12,8 @@ import type { OutboxMemoryLimits } from "./leadership/outbox-queue.ts";
 import type { PartitionMetrics } from "./partition-metrics.ts";
 import type { PartitionPeers } from "./routing/partition-router.ts";
 
-export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "builtIn"> {
+export interface PartitionHostOptions
+  extends Pick<LeaderServices, "tracer" | "builtIn" | "onSignalRefused"> {
   readonly engine: KeyValueEngine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;

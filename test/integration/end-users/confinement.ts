@@ -201,6 +201,27 @@ export function testConfinement(getShop: () => Shop): void {
     ]).toMatchObject([400, 400, null, { messages: ["of the backend"] }]);
   });
 
+  test("the view of a call names the scope of its streams", async () => {
+    const viewOf = async (id: string) => {
+      const url = `${shop.cluster.node.admin}/stet/invocations/${id}`;
+      return (await exchange("GET", url, undefined, shop.cluster.as())).json;
+    };
+    const parameter = { ...read("never"), parameter: {} };
+    const later = { service: "Open", method: "relay", parameter };
+    const [own, backends] = [
+      await call(beta, "Open/later", later),
+      await call(backend, "Open/later", later),
+    ];
+
+    await vi.waitFor(async () => {
+      expect([await viewOf(own), await viewOf(backends)]).toMatchObject([
+        { scope: null, confined_to: "beta", waiting_for: [{ stream: "@beta/never" }] },
+        { waiting_for: [{ stream: "never" }] },
+      ]);
+    }, PATIENTLY);
+    expect(await viewOf(backends)).not.toHaveProperty("confined_to");
+  });
+
   test("a delayed call, onFailure and a rerun stay in the tenant", async () => {
     const secret = read("@acme/users/ada/1");
     const tell = (name: string) => ({ name, call: secret });
@@ -302,6 +323,13 @@ export function testConfinement(getShop: () => Shop): void {
       expect(await call(backend, "Open/attach", id)).toBe("real");
     }
     expect(shop.cluster.node.log).toMatch(new RegExp(`outside its tenant.*${others[0]?.id}`));
+    await vi.waitFor(async () => {
+      const url = `${shop.cluster.node.admin}/stet/cluster`;
+      const { json } = await exchange("GET", url, undefined, shop.cluster.as());
+      expect(JSON.stringify(json)).toMatch(
+        new RegExp(`SIGNAL_REFUSED.*from the tenant beta to ${others[1]?.id}.*shared`),
+      );
+    }, PATIENTLY);
     expect(await useLink(own.awakeable, "own")).toBe(200);
     expect(await call(beta, "Open/attach", own.id)).toBe("own");
     const inScope = await startWaiting([backend[0], "beta"], "in beta");

@@ -3,6 +3,7 @@ import {
   GROUP_RESULT_TYPE,
   type InvocationId,
   type InvocationResult,
+  type InvocationStatus,
   isEventService,
   NOT_FOUND,
   NOTIFICATION_TYPES,
@@ -70,8 +71,11 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
       return;
     case "signal": {
       const { targetId, signal, result, tenant = "" } = message;
-      if (isForOtherTenant(turn, message)) {
-        turn.effects.push({ kind: "signal-refused", targetId, tenant });
+      const status =
+        message.tenant === undefined ? undefined : turn.state.invocations.get(targetId);
+      if (status !== undefined && isForOtherTenant(status, message)) {
+        const { service } = status.metadata.target;
+        turn.effects.push({ kind: "signal-refused", targetId, service, tenant });
       } else if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
       else if (!isForOtherRun(turn.state, targetId, message)) {
         appendNotification(turn, targetId, { kind: "signal", signal, result });
@@ -125,18 +129,16 @@ function killCallee(turn: Turn, id: InvocationId): void {
 
 /** For a tenant's handler, the invocations of others do not exist. */
 function isForOtherTenant(
-  turn: Turn,
-  { targetId, tenant }: OutboxMessage & { readonly kind: "signal" | "attach" },
+  { metadata }: InvocationStatus,
+  { tenant }: OutboxMessage & { readonly kind: "signal" | "attach" },
 ): boolean {
-  if (tenant === undefined) return false;
-  const status = turn.state.invocations.get(targetId);
-  return status !== undefined && !isReachableByTenant(status.metadata, tenant);
+  return tenant !== undefined && !isReachableByTenant(metadata, tenant);
 }
 
 function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "attach" }): void {
   const { targetId, sink, blocking } = message;
   const status = turn.state.invocations.get(targetId);
-  if (status === undefined || isForOtherTenant(turn, message)) {
+  if (status === undefined || isForOtherTenant(status, message)) {
     const result: InvocationResult = { kind: "failure", failure: NOT_FOUND };
     sendResultToSink(turn, sink, { invocationId: targetId, target: undefined, result });
     return;

@@ -2,7 +2,7 @@ import type { ByteBudget } from "#async/byte-budget";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import type { InvocationId } from "#core/model/index";
-import type { CommandOf } from "#core/state-machine/index";
+import type { CommandOf, Effect } from "#core/state-machine/index";
 import type { BuiltInCallParser, NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -83,6 +83,8 @@ export interface LeaderServices {
   onQuarantined(partitionId: number): void;
   /** Called after the replicas of a partition were compared. */
   onDigestVerdict(partitionId: number, verdict: DigestVerdict, index: number): void;
+  /** Called when a partition has dropped a tenant's signal. */
+  onSignalRefused?(refused: Effect & { readonly kind: "signal-refused" }): void;
   /** Writes the stores, so that tables can be read from the engine. */
   flush(): Promise<void>;
   /** Reads the engine's tables of one partition. */

@@ -6,7 +6,7 @@ import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
  */
 const QUIET_MS = 10_000;
 
-/** Logs a warning when a stream send or a signal is refused, since its sender gets no error. */
+/** Reports a stream send or a signal that was refused, since its sender gets no error. */
 export function refusedSendsTask({ services }: LeaderTaskContext, logger: Logger): LeaderTask {
   const quietUntilMs = new Map<string, number>();
   const warn = (text: string, fields: Record<string, string>): void => {
@@ -23,6 +23,7 @@ export function refusedSendsTask({ services }: LeaderTaskContext, logger: Logger
         const fields = { invocationId: effect.senderId, reason: effect.message };
         warn("A stream has refused what a handler sent without waiting for the answer", fields);
       } else if (effect.kind === "signal-refused") {
+        services.onSignalRefused?.(effect);
         warn("A tenant's call cannot signal, cancel or answer an invocation outside its tenant", {
           invocationId: effect.targetId,
           tenant: effect.tenant,
