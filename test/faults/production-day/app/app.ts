@@ -17,6 +17,7 @@ const RETRY_DELAYS = { initialRetryInterval: RETRY_DELAY, maxRetryInterval: RETR
 /** The ledger knows a call by the name that its client has given it. */
 type Input<Fields> = { readonly call: string } & Readonly<Fields>;
 
+const json = restate.serde.json as restate.Serde<unknown>;
 const digest = (text: string): string => createHash("sha256").update(text).digest("hex");
 
 function step(context: restate.Context, call: string, name: string, seconds = 0.2) {
@@ -89,7 +90,7 @@ const shop = restate.service({
     peek: (context: restate.Context, { stream }: Input<{ stream: string }>) =>
       context.genericCall({
         ...{ service: "stet.streams", method: "read", key: stream, parameter: { wait: false } },
-        ...{ inputSerde: restate.serde.json, outputSerde: restate.serde.json },
+        ...{ inputSerde: json, outputSerde: json },
       }),
     page: async (context: restate.Context, { call, text }: Input<{ text: string }>) => {
       await step(context, call, "index");
