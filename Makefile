@@ -227,6 +227,12 @@ connectors: setup ### the same with other systems: Lambda, PostgreSQL, the SQL e
 integration-all: setup python-tools mount-apps ### integration and connectors in one run, which takes less time than both
 	@INTEGRATION=all $(VITEST) --project 'integration*' $(ARGS)
 
+integration-short: setup python-tools mount-apps ### the part of integration-all that CI runs
+	@INTEGRATION=short $(VITEST) --project 'integration*' $(ARGS)
+
+integration-long: setup python-tools mount-apps ### its other files, which are the longest
+	@INTEGRATION=long $(VITEST) --project 'integration*' $(ARGS)
+
 verify: ## all that CI runs; needs Linux
 	@.ci/run
 

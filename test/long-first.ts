@@ -16,7 +16,6 @@ const LONG_FILES: readonly string[] = [
   "streams/protocol-three-nodes",
   "outbox/outbox",
   "waits/standstills",
-  "upgrade/rolling-restart",
   "marks/marks",
   "faults/ordinary-3",
   "cluster/broken-link",

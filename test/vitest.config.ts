@@ -26,15 +26,37 @@ const CONNECTORS = [
   "test/integration/{backups,encryption,marks,sign-on,snapshots}/*.test.ts",
   "test/integration/{cluster/outbox,manual/examples}.test.ts",
 ];
+/** CI has no time for these, so the gate runs them as `make integration-long`. */
+const LONG = [
+  "change-feed/failover",
+  "cluster/replace-nodes",
+  "deploy/chart-pods",
+  "deployments/dial-in-cluster",
+  "fan-out/fan-out",
+  "faults/ordinary-{2,3}",
+  "ingress/ingest-process",
+  "introspection/sql-index-random",
+  "marks/marks",
+  "node/call-budgets",
+  "outbox/outbox",
+  "snapshots/beside-original",
+  "streams/protocol-three-nodes",
+  "tls/change-over",
+  "tls/first-cluster",
+  "tooling/mutants",
+  "waits/standstills",
+].map((name) => `test/integration/${name}.test.ts`);
 /** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
 const CHOICES: Readonly<Record<string, readonly [include: string[], exclude: string[]]>> = {
   core: [ALL, CONNECTORS],
   connectors: [CONNECTORS, []],
+  short: [ALL, LONG],
+  long: [LONG, []],
 };
-/** Much load, full disks, or nodes that act on their load: these need the whole machine. */
+/** Much load, full disks, or nodes that act on their load or have seconds to stop. */
 const ALONE = [
   "test/integration/{deploy/local-cluster,hardening/*}.test.ts",
-  "test/integration/cluster/calls-at-home.test.ts",
+  "test/integration/{cluster/calls-at-home,upgrade/rolling-restart}.test.ts",
   "test/integration/invoker-transport/own-http2-load.test.ts",
 ];
 /**

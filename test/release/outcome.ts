@@ -9,8 +9,9 @@ export interface Verdict {
   readonly detail: string;
 }
 
-/** Tests with these reasons do not apply to Stet, so no machine would run them. */
-const NOT_APPLICABLE = /^(Stet's streams have no (forks|subscriptions)$|conformance: )/;
+/** Tests with these reasons do not apply to Stet, or have a row of their own. */
+const NOT_APPLICABLE =
+  /^(Stet's streams have no (forks|subscriptions)$|conformance: |make long-steps runs it$)/;
 const DETAIL_LENGTH_MAX = 200;
 
 /** @param failure says how the command has failed, and is undefined after exit code 0 */

@@ -27,13 +27,16 @@ const OTHER_SECTIONS = ["Build and run", "Benchmarks"];
 export const LEFT_OUT: Readonly<Record<string, string>> = {
   release: "it is the gate",
   mutants: "a person has to judge its survivors",
+  "integration-all": "verify and integration-long run its files",
+  integration: "it is a half of integration-all",
+  connectors: "it is the other half",
   "replay-record": "it writes a fixture",
   "test-raft": "it needs a folder of outside scripts, and make test has ours",
 };
 
 /** The row on the left runs all that the targets on the right do. */
 export const CONTAINS: Readonly<Record<string, readonly string[]>> = {
-  verify: ["lint", "tidy", "simulation", "integration-all", "integration", "connectors", "python"],
+  verify: ["lint", "tidy", "simulation", "integration-short", "python"],
   conformance: ["conformance-stet"],
   import: ["import-short"],
   kafka: ["kafka-short"],
@@ -45,6 +48,7 @@ export const LANES: Readonly<Record<string, Lane>> = {
   sim: "compute",
   "planted-bugs": "compute",
   verify: "alone",
+  "integration-long": "alone",
   "production-day": "alone",
   ordinary: "alone",
   kubernetes: "alone",

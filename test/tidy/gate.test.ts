@@ -19,9 +19,7 @@ test("CI runs the targets that the gate leaves to it", () => {
   const script = readFileSync(join(ROOT, ".ci/run"), "utf8");
   const run = [...script.matchAll(/^[^#\n]*\brun ([a-z-]+)/gm)].map(([, target]) => target);
 
-  // These two are the halves of `integration-all`.
-  const others = CONTAINS["verify"]?.filter((target) => !run.includes(target));
-  expect(others).toEqual(["integration", "connectors"]);
+  expect(CONTAINS["verify"]?.filter((target) => !run.includes(target))).toEqual([]);
 });
 
 test.each([
