@@ -66,6 +66,7 @@ export class Branches {
   readonly #takers = new Map<string, string>();
   /** These steps have got no other's result: they ran, or failed, or the journal does not say. */
   readonly #innocent = new Set<string>();
+  readonly #names = new Set<string>();
   readonly #twins = new Map<string, Twins>();
 
   constructor(loop: Loop) {
@@ -75,12 +76,13 @@ export class Branches {
   /** Call it where the handler makes a step. It returns undefined if there is nothing to watch. */
   watch(name: string, isJson: boolean): Watch | undefined {
     const { strays, isReplaying } = this.#loop;
+    if (strays > 0 && this.#names.has(name)) this.#warnOfTwin(name);
+    this.#names.add(name);
     const twins = this.#twins.get(name) ?? { count: 0, strays: 0 };
     if (strays === 0 && !isReplaying && this.#takers.size === 0 && !twins.burst) return undefined;
     const followsAwait = strays > twins.strays;
     const branch = isJson ? findBranch() : ASIDE;
     const isPlaced = hasPositions(branch);
-    if (followsAwait && twins.strays > 0) this.#warnOfTwin(name);
     this.#twins.set(name, Object.assign(twins, { count: twins.count + 1, strays }));
     twins.hasMain ||= branch === MAIN;
     if (!isJson) return undefined;
@@ -116,8 +118,8 @@ export class Branches {
     if (warned.has(name) || warned.size >= WARNINGS_MAX) return;
     warned.add(name);
     this.#loop.log(
-      `Two steps "${name}" follow awaits of timers, requests or the like. If they are in ` +
-        `parallel branches, a replay can swap their results. ${REMEDY}`,
+      `Two steps "${name}" are in a handler that awaits timers, requests or the like. If those ` +
+        `decide their order, a replay can swap their results. ${REMEDY}`,
     );
   }
 

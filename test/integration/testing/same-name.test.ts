@@ -124,14 +124,15 @@ test.each([
 
 test("steps of one name after timers warn once, and a single one does not", async () => {
   await play(async (context) => {
-    for (const name of ["single", "twin", "twin", "twin"]) {
-      await sleep(5);
+    for (const name of ["before", "before", "across"]) await context.step(name, () => name);
+    await sleep(50);
+    for (const name of ["single", "across", "twin", "twin", "twin"]) {
       await context.step(name, () => name);
     }
   });
 
   const warned = vi.mocked(console.warn).mock.calls.join();
-  expect(warned.match(/Two steps "(single|twin)"/g)).toEqual(['Two steps "twin"']);
+  expect(warned.match(/(?<=Two steps ")(before|single|across|twin)/g)).toEqual(["across", "twin"]);
 });
 
 test("steps that fail warn in a combinator too, since a failure has no mark", async () => {

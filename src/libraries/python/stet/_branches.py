@@ -38,10 +38,9 @@ class Branches:
 
     id: str
     fail: Callable[[Exception], object]
-    #: This counts the foreign awaits after which the attempt has used its context.
-    strays: int = 0
-    #: For each name, this has `strays` at its last step.
-    strays_at: dict[str, int] = field(default_factory=dict)
+    #: True once the attempt has used its context after a foreign await.
+    has_strayed: bool = False
+    names: set[str] = field(default_factory=set)
     count: int = 0
     #: For each step whose result another has got, this has that other.
     takers: dict[tuple[str, int], tuple[str, int]] = field(default_factory=dict)
@@ -49,15 +48,14 @@ class Branches:
     innocent: set[tuple[str, int]] = field(default_factory=set)
 
     def watch(self, name: str) -> None:
-        """Warns of a second step of a name after foreign awaits, once in a process."""
-        if self.strays == 0:
-            return
-        before, self.strays_at[name] = self.strays_at.get(name, self.strays), self.strays
-        if before < self.strays and name not in _warned and len(_warned) < _WARNINGS_MAX:
+        """Warns of a second step of a name after a foreign await, once in a process."""
+        is_twin = self.has_strayed and name in self.names
+        self.names.add(name)
+        if is_twin and name not in _warned and len(_warned) < _WARNINGS_MAX:
             _warned.add(name)
             _logger.warning(
-                '%s: Two steps "%s" follow awaits of timers, requests or the like. If they are in '
-                "parallel tasks, a replay can swap their results. %s",
+                '%s: Two steps "%s" are in a handler that awaits timers, requests or the like. If '
+                "those decide their order, a replay can swap their results. %s",
                 self.id,
                 name,
                 _REMEDY,
@@ -131,7 +129,7 @@ class MarkingSerde(Serde[Any]):
 
     def serialize(self, obj: Any) -> bytes:
         data, branch = self._json.serialize(obj), self._branch
-        if not (branch and branch.attempt.strays > 0 and branch.attempt.count > 1):
+        if not (branch and branch.attempt.has_strayed and branch.attempt.count > 1):
             return data
         mark = f"\r{branch.number:032b}".encode().translate(bytes.maketrans(b"01", b" \t"))
         return (data or _NO_RESULT) + mark

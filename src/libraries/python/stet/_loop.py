@@ -170,7 +170,7 @@ class Loop:
         if self.is_halted:
             return False
         self._activity += 1
-        self.root.attempt.strays += self._state != "delivering"
+        self.root.attempt.has_strayed |= self._state != "delivering"
         if self.action is not None:
             self._warn(_USE_IN_RUN)
         elif self._state == "waiting":

@@ -77,15 +77,15 @@ def test_steps_of_one_name_after_timers_warn_once(
                     ctx.run_typed(name, work, options) if way == "serde" else ctx.step(name, work)
                 )
 
-        for name in ("single", "twin", "twin", "twin"):
-            await asyncio.sleep(0.1)
+        for name in ("before", "before", "across"):
             await run(f"{name} {way}")
-        for _ in range(2):
-            await run(f"loop {way}")
+        await asyncio.sleep(0.1)
+        for name in ("single", "across", "twin", "twin", "twin"):
+            await run(f"{name} {way}")
 
     play(stet_server, script).result()
 
-    assert re.findall(r'Two steps "(.*?)"', caplog.text) == [f"twin {way}"]
+    assert re.findall(r'Two steps "(.*?)"', caplog.text) == [f"across {way}", f"twin {way}"]
 
 
 @pytest.mark.parametrize("sentry", ["before", "after"])
