@@ -1,6 +1,7 @@
 /** Typed options of services and handlers, and the `stet.*` metadata that they stand for. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
 import { findToolNameProblem } from "#core/model/tools";
+import { warn } from "#libraries/client/options";
 import { listOf, printDuration, refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
 import { type CallRate, keysOf, publishRules, requireUnits, type SelectedLimit } from "./limit.ts";
 import type { AboutField, Amount, Field } from "./paths.ts";
@@ -75,13 +76,15 @@ export interface ToolOption {
 }
 
 /** Says whether calls need a scope, and what their handlers reach. See the manual on tenants. */
-export type ScopeRule =
-  | "confined"
-  | "required"
-  | "inherit, required"
-  | "inherit"
-  | "shared"
-  | "none";
+export type ScopeRule = (typeof SCOPE_RULES)[number];
+const SCOPE_RULES = [
+  "confined",
+  "required",
+  "inherit, required",
+  "inherit",
+  "shared",
+  "none",
+] as const;
 
 /** The options that only a whole service has. */
 export interface ServiceSettings {
@@ -147,6 +150,10 @@ function toolMetadata(tool: NonNullable<ToolOption["tool"]>, owner: string): Met
 
 export function serviceMetadata(options: AnyCallOptions & ServiceSettings, owner: string) {
   const { scope, expiresAfter, onExpiry, index, ...others } = options;
+  // Released versions have taken null for "none", and the server knows further spellings.
+  if (scope !== undefined && !SCOPE_RULES.includes(scope)) {
+    warn(`${owner} has the unknown scope ${scope}. Write one of "${SCOPE_RULES.join('", "')}"`);
+  }
   const own = withPrefix({
     scope: scope === "none" ? undefined : scope,
     "expires-after":

@@ -39,6 +39,7 @@ export const WELL_KNOWN_VARIABLES: ReadonlyMap<string, string> = new Map([
 const NOT_KEYS = new Set([
   "STET_CONFIG",
   "RESTATE_CONFIG",
+  "RESTATE_LOGGING",
   "STET_PRESET_CONFIG",
   "STET_ADDRESS",
   "STET_DEV",

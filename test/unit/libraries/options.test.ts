@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { clusterFetch, ingest, streamOf } from "#libraries/client/index";
 import { serveGrpc } from "#libraries/endpoint/index";
 import * as stet from "#libraries/handlers/index";
+import { sleepDuration } from "#libraries/handlers/times";
 import { expressRoute, honoRoute, nextRoute } from "#libraries/mount/index";
 import { chatTransport, connect, follow } from "#libraries/page/index";
 import { serve } from "#libraries/serve/index";
@@ -155,4 +156,25 @@ test("the library exports what a job needs of the SDK", async () => {
   for (const name of [...errors, "serde", "rpc", "RestatePromise", "InvocationIdParser"]) {
     expect(Reflect.get(stet, name), name).toBe(Reflect.get(sdk, name) ?? "missing");
   }
+});
+
+test.each([null, false, "None"])(
+  "the scope %j gets a warning that names the known ones",
+  (scope) => {
+    const warn = vi.spyOn(console, "warn").mockReturnValue();
+
+    service({ scope });
+
+    expect(warn.mock.calls.join()).toMatch(new RegExp(`unknown scope ${scope}. Write .*"none"`));
+    warn.mockRestore();
+  },
+);
+
+test.each(["14d", { day: 14 }, { weeks: 1, days: 2 }])("a wait of %j is refused", (duration) => {
+  expect(() => sleepDuration(duration as never)).toThrow("in days, hours");
+  expect(() => stet.sendOptions({ delay: duration as never })).toThrow("in days, hours");
+});
+
+test.each([5, {}, { days: 2 }, { years: 0, days: 2 }])("a wait of %j stays", (duration) => {
+  expect(sleepDuration(duration)).toBe(duration);
 });

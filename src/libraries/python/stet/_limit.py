@@ -89,6 +89,8 @@ class Budget(Generic[Unit_co]):
 
     def __post_init__(self) -> None:
         require_settings({"amount": self.amount, "per": self.per}, "A budget")
+        if self.per not in _PERIODS:
+            raise TypeError(f"A budget has {self.per!r} for per. It takes {', '.join(_PERIODS)}")
 
 
 @names_options()

@@ -1,10 +1,11 @@
 """Typed options of services and handlers, and the `stet.*` metadata that they stand for."""
 
+import logging
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
-from typing import Any, Generic, Literal, Never, TypedDict, Unpack
+from typing import Any, Generic, Literal, Never, TypedDict, Unpack, get_args
 
 from . import _hints, _paths
 from ._durations import print_duration
@@ -105,6 +106,10 @@ def metadata(
 
     Unlike `stet.Service`, it confines the service only if `scope` says so.
     """
+    # Released versions have taken None for "none", and the server knows further spellings.
+    if scope not in (known := get_args(ScopeRule)):
+        text = 'A service has the unknown scope %r. Write one of "%s"'
+        logging.getLogger("stet").warning(text, scope, '", "'.join(known))
     for field in index:
         _paths.require_scalar("$", field.hint, f"The index cannot have {field.name}")
         require_comparable(field.name, field.hint)

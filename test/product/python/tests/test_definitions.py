@@ -180,6 +180,14 @@ def test_a_workflow_has_one_main_handler_and_a_service_without_tenants_no_scope(
     assert "stet.scope" not in described["metadata"]
 
 
+@pytest.mark.parametrize("scope", [None, "None"])
+def test_an_unknown_scope_gets_a_warning(scope: object, caplog: pytest.LogCaptureFixture) -> None:
+    untyped.Service("Stock", scope=scope)
+
+    assert f"unknown scope {scope!r}" in caplog.text
+    assert caplog.text.endswith('"shared", "none"\n')
+
+
 @pytest.mark.parametrize(
     ("scope", "written", "result"),
     [
@@ -345,6 +353,7 @@ MISTAKES: dict[str, Callable[[], object]] = {
     "A limit has '5' for max_waiting": lambda: untyped.Rule(max_waiting="5"),
     "A rate has nan for amount": lambda: untyped.Rate(NAN, per=MINUTE),
     "A budget has None for amount": lambda: untyped.Budget(None, per="day"),
+    "It takes hour, day, month": lambda: untyped.Budget(1, per="monthly"),
     "Shop/buy has None for rate": lambda: define(rate=None),
     "Shop/buy has nan for concurrency": lambda: define(concurrency=NAN),
     "give the option to a handler": lambda: stet.Service("Shop", about=["user"]),
