@@ -290,10 +290,11 @@ export class NodePartitions {
       metrics: partitionMetrics(metrics, createLimitRefusalRecorder(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
       builtIn: this.builtIn,
-      onSignalRefused: ({ service, targetId, tenant }) => {
-        const sender = tenant === "" ? "an end user without a scope" : `the tenant ${tenant}`;
+      onMessageDropped: ({ service, targetId, tenant }) => {
+        const other = tenant === undefined ? "the backend" : "an end user without a scope";
+        const sender = tenant ? `the tenant ${tenant}` : other;
         const detail = `the last was from ${sender} to ${targetId}`;
-        this.#node.conditions.report("SIGNAL_REFUSED", { service, detail });
+        this.#node.conditions.report("TENANT_MESSAGE_DROPPED", { service, detail });
       },
       peers: {
         nodeId: started.membership.self.nodeId,

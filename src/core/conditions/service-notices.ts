@@ -82,15 +82,15 @@ export const SERVICE_NOTICES = {
     holdsMs: HOUR_MS,
   },
   // This is no warning, since a tenant's input can cause it, and must not hold up an upgrade.
-  SIGNAL_REFUSED: {
+  TENANT_MESSAGE_DROPPED: {
     component: "partition",
     severity: "notice",
     meaning:
-      "Stet dropped a signal, cancellation or awakeable's result in the last hour, because a " +
-      "tenant's call sent it outside its tenant",
+      "Stet dropped a send, signal, cancellation or awakeable's result in the last hour, because " +
+      "its idempotency key or its target belongs to another tenant, or to the backend",
     action:
-      'If it should arrive, give the sending service stet.scope = "shared", and send it again. ' +
-      "Until then, the target may keep waiting",
+      'For a send, give the called service stet.scope = "inherit" or "shared", or put the tenant ' +
+      'into the key. For a tenant\'s signal, give the sending service "shared". Then send it again',
     holdsMs: HOUR_MS,
   },
 } as const;

@@ -101,6 +101,11 @@ export interface InvocationMetadata {
   readonly inputBytes?: number | undefined;
   /** The highest index of an awakeable that a restricted token has answered. */
   readonly restrictedSignalMax?: number | undefined;
+  /**
+   * Says whose handlers have used this invocation's key and were refused: only those of `tenants`,
+   * or also one of the `backend`. Their journals have its id. Needs `tenant-calls`.
+   */
+  readonly refusedCallers?: "tenants" | "backend" | undefined;
 }
 
 /** A caller that waits for the result of an invocation. */

@@ -100,4 +100,5 @@ export const callFlowCodec = message<CallFlow>({
   user: optional(11, string),
   tenant: optional(12, string),
   scopeLevel: optional(13, string),
+  isShared: optional(14, bool),
 });

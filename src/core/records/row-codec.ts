@@ -98,6 +98,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   isExpiry: optional(22, bool),
   inputBytes: optional(23, uint),
   restrictedSignalMax: optional(24, uint),
+  refusedCallers: optional(25, stringEnum("tenants", "backend")),
 });
 
 export const storedRetryCodec = message<StoredRetry>({
@@ -339,7 +340,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     rerunTag: optional(4, uint),
     tenant: optional(5, string),
   }),
-  kill: variant(4, { targetId: field(1, invocationIdCodec) }),
+  kill: variant(4, { targetId: field(1, invocationIdCodec), tenant: optional(2, string) }),
   attach: variant(5, {
     targetId: field(1, invocationIdCodec),
     sink: field(2, invocationSinkCodec),

@@ -11,6 +11,7 @@ import {
   resultExpiresAtMs,
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
+import { isKeyOfOtherOwner } from "#core/model/security/tenant-of-call";
 import { purgeResult, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { admitOrJoinGroup } from "./groups/member.ts";
@@ -18,6 +19,7 @@ import { skipDuplicateRecord } from "./groups/record-order.ts";
 import { countsJournalBytes } from "./journal-draft.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { reply, sendResultToSink } from "./messages.ts";
+import { refuseTakenKey } from "./other-owner.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import { rememberJoinedRequest } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
@@ -33,6 +35,8 @@ export interface Acceptance {
 export interface Requester {
   /** The waiting caller that gets the result. Undefined if no caller waits. */
   readonly sink: DirectSink | undefined;
+  /** The waiting client of a send, which gets only a refusal. */
+  readonly sender?: DirectSink | undefined;
   /**
    * Identifies the client request, and is equal in all its retries. Undefined for calls from
    * handlers and schedules.
@@ -42,13 +46,14 @@ export interface Requester {
 }
 
 /**
- * Creates the invocation of a request, or joins the existing one with its id.
+ * Creates the invocation of a request, or joins the existing one with its id. Returns undefined if
+ * that belongs to another owner, and the request is refused.
  */
 export function acceptRequest(
   turn: Turn,
   request: InvocationRequest,
-  { sink, submission, isExpiry }: Requester,
-): Acceptance {
+  { sink, sender, submission, isExpiry }: Requester,
+): Acceptance | undefined {
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
   // A retry of a refused request normally gets the stored refusal. An ingested record is admitted
@@ -59,6 +64,11 @@ export function acceptRequest(
     // the new request.
     purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
+    if (isKeyOfOtherOwner(request, existing.metadata)) {
+      refuseTakenKey(turn, request, { existing, sink: sink ?? sender });
+      skipDuplicateRecord(turn, request);
+      return undefined;
+    }
     if (!isOwn) rememberJoinedRequest(turn, request.id, submission);
     skipDuplicateRecord(turn, request);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });

@@ -62,13 +62,14 @@ export type Effect =
       readonly senderId: InvocationId;
       readonly message: string;
     }
-  /** A tenant's handler has signalled an invocation outside its tenant, and gets no error. */
+  /** A send, signal or kill was for another owner's invocation, and its sender gets no error. */
   | {
-      readonly kind: "signal-refused";
+      readonly kind: "message-dropped";
       readonly targetId: InvocationId;
       /** The service of the target. */
       readonly service: string;
-      readonly tenant: string;
+      /** The sender's tenant, or undefined for the backend. */
+      readonly tenant: string | undefined;
     }
   /**
    * Tells the leader to check a service for expired objects. `timeMs` is the due time of a new

@@ -55,7 +55,12 @@ export type OutboxMessage =
       readonly rerunTag?: number | undefined;
       readonly result: NotificationResult;
     }
-  | { readonly kind: "kill"; readonly targetId: InvocationId }
+  | {
+      readonly kind: "kill";
+      readonly targetId: InvocationId;
+      /** The tenant of the killed caller. */
+      readonly tenant?: string | undefined;
+    }
   | {
       readonly kind: "attach";
       readonly targetId: InvocationId;

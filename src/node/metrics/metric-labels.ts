@@ -33,7 +33,7 @@ const ACTIONS: Record<Effect["kind"], string> = {
   "limits-changed": "LimitsChanged",
   "limit-refused": "LimitRefused",
   "stream-send-refused": "StreamSendRefused",
-  "signal-refused": "SignalRefused",
+  "message-dropped": "MessageDropped",
   "objects-due": "ObjectsDue",
   "object-expired": "ObjectExpired",
   reply: "IngressResponse",

@@ -100,13 +100,8 @@ export function buildRetentionAndFlow(
 
 function readFlow(entry: HandlerEntry, call: IncomingCall): ParsedCallFlow | undefined {
   const { target, headers, payload, sentJson } = call;
-  const declared = readCallFlowControl(entry, {
-    key: target.key,
-    scope: target.scope,
-    headers,
-    payload,
-    sentJson,
-  });
+  const input = { key: target.key, scope: target.scope, headers, payload, sentJson };
+  const declared = readCallFlowControl(entry, input, call.tenant);
   const found = withTenant(declared && withCallGroup(declared, entry, call), entry, call);
   const { refusable } = CALL_ENTRY_POINTS[call.wayIn];
   if (refusable === "until-start" || !entry.allowsWaits()) return found;
@@ -121,6 +116,8 @@ function withTenant(
   { target, tenant }: IncomingCall,
 ): ParsedCallFlow | undefined {
   const scopeLevel = findScopeLevel(entry, target.scope);
-  if (tenant === undefined && scopeLevel === undefined) return found;
-  return { flow: { cost: [], ...found?.flow, tenant, scopeLevel }, problem: found?.problem };
+  const isShared = (entry.resolved.isShared && entry.allowsTenants()) || undefined;
+  if (tenant === undefined && scopeLevel === undefined && !isShared) return found;
+  const flow = { cost: [], ...found?.flow, tenant, scopeLevel, isShared };
+  return { flow, problem: found?.problem };
 }

@@ -38,6 +38,7 @@ export type TemplateFailureReporter = (
 /** The parts of a handler that flow control needs. */
 export interface HandlerFlowContext {
   readonly flow: HandlerFlow | undefined;
+  readonly resolved?: { readonly isShared?: boolean | undefined };
   /** Whether all nodes run a version that can read stored flow control data. */
   allowsFlow(): boolean;
   /**
@@ -62,15 +63,23 @@ export interface ParsedCallFlow {
   readonly problem: string | undefined;
 }
 
+const OTHER_LEVEL_MESSAGE =
+  "a call with a tenant's or an end user's token stays in its scope, and its value for stet.limit " +
+  "may name another tenant's level. Take the tenant from {scope}, and write the first part of " +
+  "the limit yourself, or declare NAME/* in stet.rules for each name that it may have";
+
 const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
 
 /**
  * Returns a call's limit, cost and priority. Returns undefined if neither the handler's metadata
  * nor the priority header sets any, or if some node cannot read flow control data yet.
+ *
+ * @param tenant see `CallFlow.tenant`
  */
 export function readCallFlowControl(
   source: HandlerFlowContext,
   call: TemplateInput,
+  tenant: string | undefined,
 ): ParsedCallFlow | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
@@ -79,15 +88,19 @@ export function readCallFlowControl(
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const { units, problem } = readCost(source, call);
   const hasBoth = call.scope !== undefined && declared?.limit !== undefined;
+  const scope = call.scope ?? (tenant || undefined);
+  const limit = declared?.limit && readLimit(declared.limit, { ...call, scope }, source);
   const flow: CallFlow = {
     ...(hasBoth && !source.allowsWaits() && { isScopeFirst: true }),
-    limit: declared?.limit && readLimit(declared.limit, call, source),
+    limit: limit?.path,
     cost: units,
     priority: declared?.priority ?? (requested.ok ? requested.value : undefined),
   };
   if (!requested.ok)
     return { flow, problem: `bad header ${PRIORITY_HEADER}: ${requested.problem}` };
-  return { flow, problem };
+  const isConfined = tenant !== undefined && source.resolved?.isShared !== true;
+  const isOutside = isConfined && limit?.namedScopes.some((named) => named !== tenant);
+  return { flow, problem: problem ?? (isOutside ? OTHER_LEVEL_MESSAGE : undefined) };
 }
 
 /** Returns the level of a scope that has the name of a limit, and undefined for any other. */
@@ -100,28 +113,42 @@ export function findScopeLevel(
   return isTaken ? separateScopeLevel(scope) : undefined;
 }
 
+/** Returns the path of a call's limit, and the scopes whose levels the call's values may name. */
 function readLimit(
   parts: readonly CallTemplate[],
   call: TemplateInput,
   source: HandlerFlowContext,
-): string {
-  const report = source.reportUnreadable;
+): { readonly path: string; readonly namedScopes: readonly string[] } {
+  const { limitNames, reportUnreadable: report } = source;
   const fill = (part: CallTemplate[number]): string => {
     const value = typeof part === "string" ? part : readTemplateField(part, call, "never");
     if (typeof value === "string") return value;
     report("limit", `${value.problem}, so such calls count under "${MISSING_LIMIT_PART}"`);
     return MISSING_LIMIT_PART;
   };
+  const texts = parts.map((part) => part.map(fill).join(""));
+  const isChosen = parts.map((part) =>
+    part.some((each) => typeof each !== "string" && each.kind !== "scope"),
+  );
   const toComponent = (part: CallTemplate, depth: number): string => {
-    const text = part.map(fill).join("");
-    const isChosen = part.some((each) => typeof each !== "string" && each.kind !== "scope");
+    const text = texts[depth] as string;
     // A tenant's name stays as it is, since `{scope}` has to give the same level.
-    const isTenant = depth === 1 && source.limitNames?.perTenant.has(String(parts[0]?.[0]));
-    if (isChosen && !isTenant && source.allowsTenants()) return valueAsLimitComponent(text);
+    const isTenant = depth === 1 && limitNames?.perTenant.has(String(parts[0]?.[0]));
+    if (isChosen[depth] && !isTenant && source.allowsTenants()) return valueAsLimitComponent(text);
     const isScope = depth === 0 && part.length === 1 && typeof part[0] !== "string";
     return (isScope ? findScopeLevel(source, text) : undefined) ?? asLimitComponent(text);
   };
-  return parts.map(toComponent).join("/");
+  const components = parts.map(toComponent);
+  const [first = ""] = components;
+  // A first part that is no limit's name may be a scope's. A hashed value names no scope.
+  const mayBeScope = [
+    isChosen[0] && !limitNames?.all.has(first),
+    (isChosen[0] || isChosen[1]) && limitNames?.perTenant.has(first),
+  ];
+  const namedScopes = components.filter(
+    (name, depth) => mayBeScope[depth] && name === texts[depth] && name !== MISSING_LIMIT_PART,
+  );
+  return { path: components.join("/"), namedScopes };
 }
 
 function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: TemplateInput) {

@@ -50,9 +50,7 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  */
 export function withCallGroup(
   found: ParsedCallFlow,
-  source: Pick<HandlerFlowContext, "flow" | "reportUnreadable" | "allowsWaits"> & {
-    readonly resolved?: { readonly isShared?: boolean | undefined };
-  },
+  source: Pick<HandlerFlowContext, "flow" | "resolved" | "reportUnreadable" | "allowsWaits">,
   call: CallGroupInputs,
 ): ParsedCallFlow {
   if (source.flow?.group === undefined) return found;

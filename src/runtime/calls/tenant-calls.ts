@@ -5,15 +5,8 @@
  *
  * `inherited-scope.ts` does so for streams, lists and links, and the state machine for ids.
  */
-import { hash } from "node:crypto";
 import { MISSING_LIMIT_PART } from "#core/model/flow/limit-scopes";
-import {
-  type DeploymentPin,
-  type InvocationMetadata,
-  type InvocationTarget,
-  isEventService,
-} from "#core/model/index";
-import { keyPrefixOfUser } from "#core/model/security/end-user-keys";
+import { type DeploymentPin, type InvocationMetadata, isEventService } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
 
@@ -49,16 +42,6 @@ export function findTenantCallProblem(
     `${CONFINED}, and this key has none. Give ${service} stet.scope = "inherit" if each tenant ` +
     'has its own, or "shared" if all use the same'
   );
-}
-
-/** Returns the prefix that separates a tenant's idempotency keys outside its scope. */
-export function keyPrefixOfTenant(
-  { tenant }: Pick<CallingHandler, "tenant">,
-  { scope }: Pick<InvocationTarget, "scope">,
-): string | undefined {
-  if (!tenant || scope !== undefined) return undefined;
-  // Nobody can choose a key with a user's prefix, and no user's identity lacks a space.
-  return keyPrefixOfUser(hash("sha256", tenant, "base64url"));
 }
 
 /** Refuses a permit for another tenant's level of a limit that has one for each scope. */

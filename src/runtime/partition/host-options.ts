@@ -13,7 +13,7 @@ import type { PartitionMetrics } from "./partition-metrics.ts";
 import type { PartitionPeers } from "./routing/partition-router.ts";
 
 export interface PartitionHostOptions
-  extends Pick<LeaderServices, "tracer" | "builtIn" | "onSignalRefused"> {
+  extends Pick<LeaderServices, "tracer" | "builtIn" | "onMessageDropped"> {
   readonly engine: KeyValueEngine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -47,19 +47,20 @@ export function findLimitScopes(
   return { shared: firstParts(named), scoped };
 }
 
-/** A name that only `stet.rules` has may be a tenant's, unless it has a level for each scope. */
+/** A name that only `stet.rules` has may be a tenant's, unless it has a rule `NAME/*`. */
 export function findLimitNames(
   services: readonly StoredService[],
   bounds: readonly AppBound[],
 ): LimitNames {
   const { scoped } = findLimitScopes(services, bounds);
   const used = services.flatMap(ofHandlers);
-  const perTenant = [...used, ...services.flatMap(ofRules)]
+  const declared = services.flatMap(ofRules).filter(({ second }) => second !== undefined);
+  const perTenant = [...used, ...declared]
     .filter(({ second }) => second === "scope" || second === "scoped")
     .map(({ first }) => first);
-  const others = [...used.map(({ first }) => first), ...bounds.map(({ pattern }) => pattern)];
+  const named = [...used, ...declared].map(({ first }) => first);
   return {
-    all: new Set([...perTenant, ...others]),
+    all: new Set([...named, ...bounds.map(({ pattern }) => pattern)]),
     scoped: new Set(scoped),
     perTenant: new Set(perTenant),
   };

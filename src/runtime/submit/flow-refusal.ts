@@ -2,6 +2,7 @@ import { assertNever } from "#base/assert";
 import type { ErrorCode } from "#core/errors/index";
 import { BUDGET_METADATA_KEY } from "#core/model/flow/budget-status";
 import { type Failure, RETRY_AFTER_METADATA_KEY } from "#core/model/index";
+import { KEY_TAKEN_MESSAGE } from "#core/model/security/tenant-of-call";
 import { type BuiltCall, buildCall, type CallToBuild } from "#runtime/calls/build-call";
 import type { CallIdDependencies } from "#runtime/calls/call-identity";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
@@ -61,6 +62,8 @@ export function limitRefusalError(
   failure: Failure,
   code: ErrorCode = "LIMIT_EXCEEDED",
 ): IngressError {
+  if (failure.message === KEY_TAKEN_MESSAGE)
+    return new IngressError("INVOCATION_CONFLICT", failure.message);
   if (failure.code !== TOO_MANY_CALLS) return invalidArgument(failure.message);
   return new IngressError(code, failure.message, retryAfterHeader(failure), budgetTextOf(failure));
 }

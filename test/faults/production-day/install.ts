@@ -72,7 +72,7 @@ export function install(checkout: string, folder: string): Installation {
     sortsErrors: libraryHas("ProviderError"),
     confinesTenants:
       checkout === REPOSITORY ||
-      readFileSync(join(checkout, "docs/errors.md")).includes("SIGNAL_REFUSED"),
+      readFileSync(join(checkout, "docs/errors.md")).includes("TENANT_MESSAGE_DROPPED"),
     hasServe: existsSync(join(checkout, "docs/workers.md")),
     probes: readProbes(checkout),
   };

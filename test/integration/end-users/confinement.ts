@@ -288,17 +288,23 @@ export function testConfinement(getShop: () => Shop): void {
       expect(await list(query)).toBe(400);
   });
 
-  test("tenants have their own idempotency keys and groups at a plain service", async () => {
+  test("at a plain service, a tenant has its own groups, and no key of another", async () => {
     const echo = (client: Client, parameter: string) =>
       ask(client, { service: "Open", method: "echo", parameter, idempotencyKey: "once" });
     const join = (client: Client, parameter: string) =>
       call(client, "Open/later", { service: "Open", method: "joined", parameter });
 
-    const first = [await echo(backend, "a"), await echo(acme, "b"), await echo(beta, "c")];
+    const first = [await echo([backend[0], "beta"], "a"), await echo(acme, "b")];
+    const taken = { service: "Open", method: "echo", parameter: "", idempotencyKey: "of acme" };
+    await ask(acme, taken);
+    const direct = (route: string) => post(backend, route, "", { "idempotency-key": "of acme" });
     await join(acme, "acme's run");
     await join(beta, "beta's run");
 
-    expect([...first, await echo(betaUser, "again")]).toEqual(["a", "b", "c", "c"]);
+    expect([...first, await echo(betaUser, "again")]).toEqual(["a", 409, "a"]);
+    expect([await direct("call/Open/echo"), await direct("send/Open/echo")]).toMatchObject(
+      Array(2).fill({ status: 409, json: { message: expect.stringContaining('"inherit"') } }),
+    );
     expect(await heard("acme's run")).not.toBe(await heard("beta's run"));
   });
 
@@ -327,7 +333,7 @@ export function testConfinement(getShop: () => Shop): void {
       const url = `${shop.cluster.node.admin}/stet/cluster`;
       const { json } = await exchange("GET", url, undefined, shop.cluster.as());
       expect(JSON.stringify(json)).toMatch(
-        new RegExp(`SIGNAL_REFUSED.*from the tenant beta to ${others[1]?.id}.*shared`),
+        new RegExp(`TENANT_MESSAGE_DROPPED.*from the tenant beta to ${others[1]?.id}.*shared`),
       );
     }, PATIENTLY);
     expect(await useLink(own.awakeable, "own")).toBe(200);

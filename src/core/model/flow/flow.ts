@@ -108,6 +108,8 @@ export interface CallFlow {
    * tenant's or an end user's token. It is "" for such a call without a scope.
    */
   readonly tenant?: string | undefined;
+  /** True if the called service has `stet.scope = "shared"`. Needs `tenant-calls`. */
+  readonly isShared?: boolean | undefined;
   /** The level under which the call's scope counts, if a limit has the scope's name. */
   readonly scopeLevel?: string | undefined;
   /**

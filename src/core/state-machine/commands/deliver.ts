@@ -3,14 +3,12 @@ import {
   GROUP_RESULT_TYPE,
   type InvocationId,
   type InvocationResult,
-  type InvocationStatus,
   isEventService,
   NOT_FOUND,
   NOTIFICATION_TYPES,
   type NotificationResult,
   SCHEDULE_RESULT_TYPE,
 } from "#core/model/index";
-import { isReachableByTenant } from "#core/model/security/tenant-of-call";
 import { acceptRequest, attachToInvocation } from "../accept-request.ts";
 import { isForOtherRun } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
@@ -21,6 +19,7 @@ import { applyGroupInstruction, applyGroupResult } from "../groups/member.ts";
 import { joinGroupInSourceOrder } from "../groups/record-order.ts";
 import { send, sendResultToSink } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
+import { dropIfOfOtherOwner, isOfOtherOwner } from "../other-owner.ts";
 import { type OutboxMessage, receiverIdOf } from "../outbox-message.ts";
 import { finishScheduleRun } from "../schedules.ts";
 import { dropSinkPage, respondToSinkPage } from "../sinks.ts";
@@ -70,20 +69,16 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
       applyStreamMessage(turn, message);
       return;
     case "signal": {
-      const { targetId, signal, result, tenant = "" } = message;
-      const status =
-        message.tenant === undefined ? undefined : turn.state.invocations.get(targetId);
-      if (status !== undefined && isForOtherTenant(status, message)) {
-        const { service } = status.metadata.target;
-        turn.effects.push({ kind: "signal-refused", targetId, service, tenant });
-      } else if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
+      const { targetId, signal, result } = message;
+      if (dropIfOfOtherOwner(turn, message)) return;
+      if (signal === CANCEL_SIGNAL) cancel(turn, targetId);
       else if (!isForOtherRun(turn.state, targetId, message)) {
         appendNotification(turn, targetId, { kind: "signal", signal, result });
       }
       return;
     }
     case "kill":
-      killCallee(turn, message.targetId);
+      if (!dropIfOfOtherOwner(turn, message)) killCallee(turn, message.targetId);
       return;
     case "attach":
       applyAttach(turn, message);
@@ -127,18 +122,10 @@ function killCallee(turn: Turn, id: InvocationId): void {
   if (service === undefined || !isEventService(service)) kill(turn, id, { requestId: undefined });
 }
 
-/** For a tenant's handler, the invocations of others do not exist. */
-function isForOtherTenant(
-  { metadata }: InvocationStatus,
-  { tenant }: OutboxMessage & { readonly kind: "signal" | "attach" },
-): boolean {
-  return tenant !== undefined && !isReachableByTenant(metadata, tenant);
-}
-
 function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "attach" }): void {
   const { targetId, sink, blocking } = message;
   const status = turn.state.invocations.get(targetId);
-  if (status === undefined || isForOtherTenant(status, message)) {
+  if (status === undefined || isOfOtherOwner(status, message)) {
     const result: InvocationResult = { kind: "failure", failure: NOT_FOUND };
     sendResultToSink(turn, sink, { invocationId: targetId, target: undefined, result });
     return;

@@ -12,12 +12,13 @@ import type { Turn } from "../turn.ts";
 export function applyInvoke(turn: Turn, command: CommandOf<"invoke">): void {
   if (replyIfEnded(turn, command)) return;
   const { request, requestId, mode, submission } = command;
-  const waits = mode === "call" && requestId !== undefined;
-  const sink = waits
-    ? ({ kind: "request", epoch: requestId.epoch, sequence: requestId.sequence } as const)
-    : undefined;
-  const { status, executionTimeMs } = acceptRequest(turn, request, { sink, submission });
-  if (mode === "send") {
+  const client =
+    requestId &&
+    ({ kind: "request", epoch: requestId.epoch, sequence: requestId.sequence } as const);
+  const sink = mode === "call" ? client : undefined;
+  const acceptance = acceptRequest(turn, request, { sink, sender: client, submission });
+  if (mode === "send" && acceptance !== undefined) {
+    const { status, executionTimeMs } = acceptance;
     const invocationId = request.id;
     if (
       requestId !== undefined &&

@@ -100,10 +100,13 @@ function killStarted(
 ): PartitionReply | "goes-on" {
   const { length } = status.journal;
   const end = Math.min(length, from + ENTRIES_PER_RECORD_MAX);
+  const { flow } = status.metadata;
+  const tenant = flow?.isShared === true ? undefined : flow?.tenant;
   for (const { body } of turn.state.journals.select(id, { from, end, filter: CALLEE_IDS })) {
     const { result } = decodeNotification(body);
     assert(result.kind === "invocation-id", "this completion names the callee");
-    sendThroughOutbox(turn, { kind: "kill", targetId: result.invocationId as InvocationId });
+    const targetId = result.invocationId as InvocationId;
+    sendThroughOutbox(turn, { kind: "kill", targetId, ...(tenant !== undefined && { tenant }) });
   }
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < length) {

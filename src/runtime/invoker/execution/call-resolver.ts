@@ -31,11 +31,7 @@ import {
   type FlowFeatures,
   type ScopeOrLimitKeyProblem,
 } from "#runtime/calls/scope-checks";
-import {
-  findTenantCallProblem,
-  findTenantPermitProblem,
-  keyPrefixOfTenant,
-} from "#runtime/calls/tenant-calls";
+import { findTenantCallProblem, findTenantPermitProblem } from "#runtime/calls/tenant-calls";
 import type { SchemaView } from "#runtime/schema/index";
 import {
   adviceWithoutTenants,
@@ -287,7 +283,6 @@ export class CallResolver {
         user: isOwn ? caller.user : undefined,
         tenant: caller.tenant,
         idempotencyKey: request.idempotencyKey,
-        keyPrefix: request.idempotencyKey && keyPrefixOfTenant(caller, target),
         mayMissOutcome: false,
         beside,
       },
@@ -403,11 +398,10 @@ function resolveAttach(
   const { tenant } = caller;
   if (target.kind !== "invocation") {
     const scope = scopeOfAttach(schema, target, ownScopeOf(caller));
-    const keyPrefix = keyPrefixOfTenant(caller, { scope });
-    const targetId = invocationIdOfLookupKey({ ...target, scope }, keyPrefix);
-    // The run of a shared workflow belongs to all who may call it.
-    const isOfAll =
-      target.kind === "workflow" && scope === undefined && isSharedService(schema, target.workflow);
+    const targetId = invocationIdOfLookupKey({ ...target, scope });
+    // The keys of a shared service belong to all who may call it.
+    const service = target.kind === "workflow" ? target.workflow : target.service;
+    const isOfAll = scope === undefined && isSharedService(schema, service);
     return accepted({ kind, targetId, completionId, tenant: isOfAll ? undefined : tenant });
   }
   const parsed = parseInvocationId(target.invocationId);

@@ -83,8 +83,8 @@ export interface LeaderServices {
   onQuarantined(partitionId: number): void;
   /** Called after the replicas of a partition were compared. */
   onDigestVerdict(partitionId: number, verdict: DigestVerdict, index: number): void;
-  /** Called when a partition has dropped a tenant's signal. */
-  onSignalRefused?(refused: Effect & { readonly kind: "signal-refused" }): void;
+  /** Called when a partition has dropped a message for another owner's invocation. */
+  onMessageDropped?(refused: Effect & { readonly kind: "message-dropped" }): void;
   /** Writes the stores, so that tables can be read from the engine. */
   flush(): Promise<void>;
   /** Reads the engine's tables of one partition. */

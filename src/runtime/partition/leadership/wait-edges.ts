@@ -22,9 +22,9 @@ import type { PartitionState } from "#core/state-machine/index";
 import type { Inspector } from "../inspection/inspectors.ts";
 import {
   awaitedCompletionIds,
+  inheritedCalleeOf,
   type OpenCall,
   OpenCallSearch,
-  otherCalleesOf,
 } from "../lost-waits/open-calls.ts";
 import type { BoundStage } from "./app-bound-gate.ts";
 
@@ -126,10 +126,8 @@ function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
   const isAwaited = ({ completionId }: { readonly completionId: number | undefined }) =>
     completionId !== undefined && completions?.has(completionId) !== false;
   const permits = claims?.permits.filter(isAwaited) ?? [];
-  const calleesOf = ({ calleeId, named }: OpenCall) => [
-    calleeId,
-    ...otherCalleesOf(named, status.metadata),
-  ];
+  const calleesOf = ({ calleeId, named }: OpenCall) =>
+    [calleeId, inheritedCalleeOf(named, status.metadata)].filter((id) => id !== undefined);
   return {
     levels: [...new Set(permits.flatMap(({ path }) => levelsOf(path)))],
     next: openCallsOf(state, reader, status).filter(isAwaited).flatMap(calleesOf),

@@ -86,7 +86,7 @@ async function confirm(
 
 /**
  * Sends each wait to the filter inspector `name` on its callee's partition, and returns the waits
- * that pass. A wait with several possible callees has to pass for each of them.
+ * that pass. A wait with two possible callees has to pass for both.
  */
 async function askCallees(
   inspection: InspectorClient,
@@ -98,12 +98,12 @@ async function askCallees(
     filter(inspection, { partitionId, name, waits }),
   );
   const passed = (await Promise.all(answers)).flat();
-  const next = passed.flatMap(({ otherCalleeIds: [calleeId, ...otherCalleeIds] = [], ...wait }) =>
-    calleeId === undefined ? [] : { ...wait, calleeId, otherCalleeIds },
+  const next = passed.flatMap(({ inheritedId: calleeId, ...wait }) =>
+    calleeId === undefined ? [] : { ...wait, calleeId },
   );
   if (next.length === 0) return passed;
   const left = new Set((await askCallees(inspection, name, next)).map(resultReceiverKeyOf));
-  return passed.filter((it) => !it.otherCalleeIds?.length || left.has(resultReceiverKeyOf(it)));
+  return passed.filter((it) => !it.inheritedId || left.has(resultReceiverKeyOf(it)));
 }
 
 async function filter(

@@ -13,7 +13,6 @@ import {
 import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
 import { type InvocationLookupKey, invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { ownScopeOf } from "#runtime/calls/inherited-scope";
-import { keyPrefixOfTenant } from "#runtime/calls/tenant-calls";
 import type { CallWait } from "./wait.ts";
 
 export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
@@ -22,20 +21,15 @@ export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
 }
 
 /**
- * Returns the ids that an attach by name may have reached instead of its `calleeId`. The journal
- * does not say whether it inherited the caller's scope, or used a tenant's own idempotency key.
+ * Returns the id that an attach by name has reached if it inherited the caller's scope. The journal
+ * does not say whether it did.
  */
-export function otherCalleesOf(
+export function inheritedCalleeOf(
   named: OpenCall["named"],
   { target, flow }: Pick<InvocationMetadata, "target" | "flow">,
-): readonly InvocationId[] {
-  if (named === undefined) return [];
-  const caller = { target, tenant: flow?.tenant };
-  const scope = ownScopeOf(caller);
-  const ids = scope === undefined ? [] : [invocationIdOfLookupKey({ ...named, scope })];
-  const outside = { ...named, scope: undefined };
-  const keyPrefix = named.kind === "workflow" ? undefined : keyPrefixOfTenant(caller, outside);
-  return keyPrefix === undefined ? ids : [...ids, invocationIdOfLookupKey(outside, keyPrefix)];
+): InvocationId | undefined {
+  const scope = named && ownScopeOf({ target, tenant: flow?.tenant });
+  return named && scope !== undefined ? invocationIdOfLookupKey({ ...named, scope }) : undefined;
 }
 
 export function awaitedCompletionIds({ completions, nested }: Future): Set<number> {

@@ -12,9 +12,9 @@ import type { PartitionTables, StoredInvocation } from "#runtime/partition-store
 import { filterUnknownToCallee } from "./answers.ts";
 import {
   awaitedCompletionIds,
+  inheritedCalleeOf,
   type OpenCall,
   OpenCallSearch,
-  otherCalleesOf,
 } from "./open-calls.ts";
 import type { CallWait } from "./wait.ts";
 
@@ -95,16 +95,16 @@ async function waitsOf(
   const waits: CallWait[] = [];
   for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
     const wait = { callerId, ...started, ...call };
-    const otherCalleeIds = otherCalleesOf(named, status.metadata);
-    // The callee of a tenant's attach may be in any partition, so the search asks for each.
-    if (status.metadata.flow?.tenant && otherCalleeIds.length > 0) {
-      waits.push({ ...wait, otherCalleeIds });
+    const inheritedId = inheritedCalleeOf(named, status.metadata);
+    // A tenant's call without a scope may run in another partition than that scope's invocations.
+    if (inheritedId !== undefined && status.metadata.target.scope === undefined) {
+      waits.push({ ...wait, inheritedId });
       continue;
     }
     // An attach command may have inherited the caller's scope, which the journal does not record.
     // Assume that it did if the callee in that scope, which is in this partition, lists the caller
     // as waiting.
-    const inScope = otherCalleeIds[0] && { ...wait, calleeId: otherCalleeIds[0] };
+    const inScope = inheritedId && { ...wait, calleeId: inheritedId };
     waits.push(
       inScope && (await filterUnknownToCallee(tables, [inScope])).length === 0 ? inScope : wait,
     );

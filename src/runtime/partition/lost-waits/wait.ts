@@ -9,8 +9,8 @@ export interface CallWait {
   readonly journalLength: number;
   readonly completionId: number;
   readonly calleeId: InvocationId;
-  /** The callee may have one of these ids instead. The wait is lost only if none will respond. */
-  readonly otherCalleeIds?: readonly InvocationId[];
+  /** The callee may have this id instead. The wait is lost only if neither will respond. */
+  readonly inheritedId?: InvocationId | undefined;
 }
 
 /**

@@ -33,16 +33,19 @@ export function findRerunFlowControl(
   request: Restart,
   sources: RerunSources,
 ): CallFlow | undefined {
-  const flow = readRerunFlow(state, request, sources);
   const hasChosen = request.isOfTenant && (request.input ?? request.given) !== undefined;
-  if (!hasChosen || !formatAllows(sources.format, "tenant-calls")) return flow;
+  if (!hasChosen || !formatAllows(sources.format, "tenant-calls"))
+    return readRerunFlow(state, request, sources);
   const metadata = state.invocations.get(request.invocationId)?.metadata;
-  return metadata && { cost: [], ...(flow ?? metadata.flow), tenant: owningTenantOf(metadata) };
+  if (metadata === undefined) return undefined;
+  const tenant = owningTenantOf(metadata);
+  const flow = readRerunFlow(state, { ...request, tenant }, sources);
+  return { cost: [], ...(flow ?? metadata.flow), tenant };
 }
 
 function readRerunFlow(
   state: PartitionState,
-  request: Restart,
+  request: Restart & { readonly tenant?: string },
   { schema, encryption, format }: RerunSources,
 ): CallFlow | undefined {
   const { tokenLimits } = request;
@@ -59,7 +62,7 @@ function readRerunFlow(
   );
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
-  const owner = { user: before?.user, tenant: before?.tenant };
+  const owner = { user: before?.user, tenant: request.tenant ?? before?.tenant };
   const call = { wayIn: "rerun", target, limitKey, tokenLimits, ...owner, ...contents } as const;
   const { flow, problem } = buildRetentionAndFlow(entry, call, { hasIdempotencyKey: false });
   if (request.input === undefined) return before && { ...before, group: flow?.group };

@@ -1,7 +1,8 @@
 /**
  * A service without tenants, beside a confined one, calls whatever its input names. Each owner
  * writes its name under the same keys, and users then ask for the others' by every name. The
- * invariant is that an answer has no name but that of the user's tenant.
+ * invariant is that an answer has no name but that of the user's tenant. Only one owner gets
+ * an idempotency key, and the others are refused.
  */
 import { type Handler, TerminalError } from "../../nodes/sim-attempt.ts";
 import { askAs } from "../log-in.ts";
@@ -64,7 +65,9 @@ export const OPEN_SERVICE = {
     const write = async (owner: string): Promise<void> => {
       const input = `word of ${owner}`;
       await ask(owner, "Open", through(stream(name, "append", input)));
-      await ask(owner, "Open", { service: "Open", handler: "echo", idempotencyKey: name, input });
+      const echo = { service: "Open", handler: "echo", idempotencyKey: name, input };
+      const text = await ask(owner, "Open", echo);
+      if (text !== "409" && !text.includes(input)) throw new Error(`${owner}'s echo is ${text}`);
     };
     const pry = async (tenant: string, at: number): Promise<void> => {
       const other = TENANTS[1 - at] as string;

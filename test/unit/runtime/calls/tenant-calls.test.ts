@@ -7,6 +7,7 @@ import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import { TestPartition } from "#fixtures/partition";
 import { END, invoke, local, output, target } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { buildRetentionAndFlow } from "#runtime/calls/build-call";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { findHandler } from "#runtime/calls/handler-cache";
 import { resolveScheduleCallee } from "#runtime/calls/scheduled-call";
@@ -31,9 +32,11 @@ const sources = { clock: new FakeClock(), random: new CountingRandom() };
 const features = ALL_FLOW_FEATURES;
 const HEX = "0123456789abcdef".repeat(2);
 const OF_ACME = { target: { service: "Caller", handler: "run", scope: "acme" }, tenant: "acme" };
+const DECLARED = ["initech", "sms/*"].map((pattern) => ({ pattern, concurrency: 1 }));
 const LIMITS = {
   ...{ model: "model/{scope}", forTenant: "model/{$.id}" },
   ...{ mail: "mail/{$.id}", own: "{scope}/slow" },
+  ...{ vendor: "{$.id}", vendorOfScope: "{$.id}/{$.id}" },
 };
 
 async function register(format = 8) {
@@ -52,9 +55,16 @@ async function register(format = 8) {
     ...{ name, type: "workflow", options: {}, metadata },
     handlers: [{ name: "run", type: "workflow", options: {} }],
   });
-  const rules = { "stet.rules": JSON.stringify([{ pattern: "initech", concurrency: 1 }]) };
+  const rules = { "stet.rules": JSON.stringify(DECLARED) };
   const services: ManifestService[] = [
     { name: "Service", type: "service", options: {}, metadata: rules, handlers },
+    {
+      name: "Common",
+      type: "service",
+      options: {},
+      metadata: { "stet.scope": "shared" },
+      handlers,
+    },
     ...[workflow("Shared", { "stet.scope": "shared" }), workflow("Plain")],
   ];
   const versions = { minProtocolVersion: 5, maxProtocolVersion: 7, sdkVersion: "sdk/1" };
@@ -82,7 +92,9 @@ test.each([
   [8, "model", "model", "model", "@model", "model/model"],
   [8, "model", "initech", "initech", undefined, "model/initech"],
   [8, "model", HEX, HEX, undefined, `model/${HEX}`],
-  [8, "forTenant", "acme", "acme", undefined, `model/${HEX}`],
+  [8, "model", "sms", "sms", "@sms", "model/sms"],
+  [7, "model", "sms", undefined, undefined, "model/sms"],
+  [8, "forTenant", HEX, HEX, undefined, `model/${HEX}`],
   [8, "mail", "acme", "acme", undefined, `mail/${shortHexHashOf(HEX)}`],
   [8, "own", "mail", "mail", "@mail", "@mail/slow"],
   [7, "own", "mail", undefined, undefined, "mail/slow"],
@@ -91,6 +103,51 @@ test.each([
   const { tenant, scopeLevel, limit } = (await flowOf(format, handler, scope)) ?? {};
 
   expect([tenant, scopeLevel, limit]).toEqual(expected);
+});
+
+async function buildOutside(format: number, name: string, tenant?: string, id?: string) {
+  const [service = "", handler = ""] = name.split("/");
+  const entry = assertPresent(findHandler(await register(format), { service, handler }), name);
+  const contents = { headers: [], payload: Buffer.from(JSON.stringify({ id })) };
+  const call = {
+    wayIn: "handler",
+    target: entry.plainTarget,
+    limitKey: undefined,
+    tenant,
+  } as const;
+  return buildRetentionAndFlow(entry, { ...call, ...contents }, { hasIdempotencyKey: false });
+}
+
+test.each([
+  ["Service/model", "beta", undefined, "model/beta"],
+  ["Service/model", "", undefined, "model/_"],
+  ["Service/model", undefined, undefined, "model/_"],
+  ["Service/own", "sms", undefined, "@sms/slow"],
+  ["Service/vendor", "beta", "acme", "refused"],
+  ["Service/vendor", "", "acme", "refused"],
+  ["Service/vendor", "beta", "initech", "refused"],
+  ["Service/vendor", "beta", "beta", "beta"],
+  ["Service/vendor", "beta", "sms", "sms"],
+  ["Service/vendor", "beta", undefined, "_"],
+  ["Service/vendor", "beta", "a@b", shortHexHashOf("a@b")],
+  ["Service/vendor", undefined, "acme", "acme"],
+  ["Common/vendor", "beta", "acme", "acme"],
+  ["Service/forTenant", "beta", "acme", "refused"],
+  ["Service/forTenant", "beta", "beta", "model/beta"],
+  ["Service/vendorOfScope", "beta", "model", "refused"],
+  ["Service/mail", "beta", "acme", "mail/acme"],
+])("%s without a scope, for the tenant %j and the value %s: %s", async (name, tenant, id, path) => {
+  const { flow, problem } = await buildOutside(8, name, tenant, id);
+
+  expect(problem?.includes("another tenant's level") ? "refused" : flow?.limit).toBe(path);
+});
+
+test.each([
+  [8, "Common/model", true],
+  [7, "Common/model", undefined],
+  [8, "Service/model", undefined],
+])("format %i stores whether %s is shared", async (format, name, expected) => {
+  expect((await buildOutside(format, name)).flow?.isShared).toBe(expected);
 });
 
 test.each<[TokenRestrictions | undefined, boolean]>([
@@ -126,7 +183,7 @@ test("a tenant's handler sends events", () => {
   expect(findTenantCallProblem(OF_ACME, stub(events), undefined)).toBeUndefined();
 });
 
-test("an attach by name finds the tenant's own call, or the run of a shared workflow", async () => {
+test("an attach by name finds the tenant's own call, or any of a shared service", async () => {
   const schema = await register();
   const resolver = new CallResolver({ ...sources, schema: () => schema, features });
   const resolve = (command: object) => resolver.resolve(stub(command), OF_ACME);
@@ -138,15 +195,16 @@ test("an attach by name finds the tenant's own call, or the run of a shared work
   const sent = resolve({ kind: "one-way-call", request, invokeTimeMs: 0 });
 
   const targetId = sent.ok && sent.command.kind === "one-way-call" && sent.command.call.calleeId;
-  expect(targetId).not.toBe(invocationIdOfLookupKey(named));
+  expect(targetId).toBe(invocationIdOfLookupKey(named));
   expect([
     attach(named),
+    attach({ ...named, service: "Common" }),
     attach({ kind: "workflow", workflow: "Shared", key: "7" }),
     attach({ kind: "workflow", workflow: "Shared", key: "7", scope: "beta" }),
     attach({ kind: "workflow", workflow: "Plain", key: "7" }),
   ]).toMatchObject([
     { command: { targetId, tenant: "acme" } },
-    ...[undefined, "acme", "acme"].map((tenant) => ({ command: { tenant } })),
+    ...[undefined, undefined, "acme", "acme"].map((tenant) => ({ command: { tenant } })),
   ]);
 });
 

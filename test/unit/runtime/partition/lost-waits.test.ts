@@ -4,7 +4,6 @@ import { COMMAND_TYPES, type InvocationId, invocationIdFromBytes } from "#core/m
 import { TestPartition } from "#fixtures/partition";
 import { invoke, local, PIN, suspend, target, workflowTarget } from "#fixtures/partition-commands";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
-import { keyPrefixOfTenant } from "#runtime/calls/tenant-calls";
 import type {
   InspectedPartition,
   InspectionRequest,
@@ -179,11 +178,8 @@ test.each(["acme", undefined])(
 
 describe("a tenant's attach by idempotency key, from outside its scope,", () => {
   const named = { service: "S", handler: "h", key: undefined, idempotencyKey: "i" };
-  const idIn = (scope?: string, tenant?: string) =>
-    invocationIdOfLookupKey(
-      { kind: "idempotent-request", ...named, scope },
-      keyPrefixOfTenant({ tenant }, { scope }),
-    );
+  const idIn = (scope?: string) =>
+    invocationIdOfLookupKey({ kind: "idempotent-request", ...named, scope });
   const id = local("caller");
 
   /** Unless `isDelivered`, the attach leaves the partition and is lost. */
@@ -217,9 +213,8 @@ describe("a tenant's attach by idempotency key, from outside its scope,", () => 
   }
 
   test.each([
-    ["the tenant's own key", idIn(undefined, "acme")],
     ["the inherited scope", idIn("acme")],
-    ["a shared service's key", idIn()],
+    ["the key without a scope", idIn()],
   ])("is followed to %s, and is lost only without it", async (_, targetId) => {
     const edges = [{ id, next: expect.arrayContaining([targetId]) }];
 

@@ -1,4 +1,5 @@
 import type { Logger } from "#base/logger";
+import { SERVICE_NOTICES } from "#core/conditions/service-notices";
 import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 /**
@@ -6,7 +7,7 @@ import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
  */
 const QUIET_MS = 10_000;
 
-/** Reports a stream send or a signal that was refused, since its sender gets no error. */
+/** Reports a send or a signal that was refused, since its sender gets no error. */
 export function refusedSendsTask({ services }: LeaderTaskContext, logger: Logger): LeaderTask {
   const quietUntilMs = new Map<string, number>();
   const warn = (text: string, fields: Record<string, string>): void => {
@@ -16,18 +17,18 @@ export function refusedSendsTask({ services }: LeaderTaskContext, logger: Logger
     logger.warn(text, fields);
   };
   return {
-    effectKinds: ["stream-send-refused", "signal-refused"],
+    effectKinds: ["stream-send-refused", "message-dropped"],
     start: () => undefined,
     onEffect(effect) {
       if (effect.kind === "stream-send-refused") {
         const fields = { invocationId: effect.senderId, reason: effect.message };
         warn("A stream has refused what a handler sent without waiting for the answer", fields);
-      } else if (effect.kind === "signal-refused") {
-        services.onSignalRefused?.(effect);
-        warn("A tenant's call cannot signal, cancel or answer an invocation outside its tenant", {
+      } else if (effect.kind === "message-dropped") {
+        services.onMessageDropped?.(effect);
+        warn("Stet has dropped a send or a signal for an invocation outside its tenant", {
           invocationId: effect.targetId,
-          tenant: effect.tenant,
-          action: 'If it should, give the sending service stet.scope = "shared", and send it again',
+          ...(effect.tenant !== undefined && { tenant: effect.tenant }),
+          action: SERVICE_NOTICES.TENANT_MESSAGE_DROPPED.action,
         });
       }
     },

@@ -1,0 +1,177 @@
+// Tenants and the backend send one idempotency key to a service without a scope.
+import { expect, test } from "vitest";
+import {
+  CANCEL_SIGNAL,
+  type InvocationId,
+  type InvocationRequest,
+  type JournalCommand,
+} from "#core/model/index";
+import { isKeyOfOtherOwner, KEY_TAKEN_MESSAGE } from "#core/model/security/tenant-of-call";
+import type { Effect } from "#core/state-machine/index";
+import { TestPartition } from "#fixtures/partition";
+import {
+  callOf,
+  command,
+  END,
+  invoke,
+  KEPT,
+  local,
+  output,
+  PIN,
+  request,
+  requestId,
+  target,
+} from "#fixtures/partition-commands";
+import { requireSubmitted } from "#runtime/submit/enter-call";
+import { stub } from "../../stub.ts";
+
+const [CHARGE, OWNER, OTHER] = [local("charge"), local("owner"), local("other")];
+const VOID = { kind: "void" } as const;
+const flowOf = (tenant: string | undefined) =>
+  tenant === undefined ? undefined : { cost: [], tenant };
+const from = (scope: string | undefined) =>
+  ({ kind: "service", invocationId: OWNER, target: target({ scope }) }) as const;
+
+const SENDERS = {
+  client: {},
+  "backend in acme": { invokedBy: from("acme") },
+  "backend in beta": { invokedBy: from("beta") },
+  acme: { invokedBy: from("acme"), flow: flowOf("acme") },
+  "acme, outside": { invokedBy: from(undefined), flow: flowOf("acme") },
+  beta: { invokedBy: from("beta"), flow: flowOf("beta") },
+  "unscoped user": { invokedBy: from(undefined), flow: flowOf("") },
+  "beta, to shared": {
+    invokedBy: from("beta"),
+    flow: { cost: [], tenant: "beta", isShared: true },
+  },
+} satisfies Record<string, Partial<InvocationRequest>>;
+
+test.each<[keyof typeof SENDERS, readonly (keyof typeof SENDERS)[]]>([
+  ["client", ["acme", "acme, outside", "beta"]],
+  ["backend in acme", ["beta"]],
+  ["acme", ["client", "backend in beta", "beta", "unscoped user"]],
+  ["unscoped user", ["acme", "acme, outside", "beta"]],
+  ["beta, to shared", []],
+])("the key of %s refuses %j", (owner, expected) => {
+  const existing = request(CHARGE, SENDERS[owner]);
+
+  const refused = Object.entries(SENDERS).filter(([, sender]) =>
+    isKeyOfOtherOwner(request(CHARGE, sender), existing),
+  );
+
+  expect(refused.map(([name]) => name)).toEqual(expected);
+});
+
+/** Starts a handler of a tenant, or of the backend, that calls or sends to `CHARGE`. */
+async function charge(
+  partition: TestPartition,
+  id: InvocationId,
+  tenant: string | undefined,
+  isSend = false,
+) {
+  const flow = flowOf(tenant);
+  await partition.apply(invoke(id, { flow }));
+  const made = { call: { ...callOf(CHARGE), flow }, invocationIdCompletionId: 1 };
+  const asked: JournalCommand = isSend
+    ? { kind: "one-way-call", ...made, invokeTimeMs: 0 }
+    : { kind: "call", ...made, completionId: 2 };
+  return await partition.attempt(id, PIN, command(asked));
+}
+
+async function kill(partition: TestPartition, invocationId: InvocationId) {
+  const effects = await partition.apply({
+    ...{ kind: "kill-invocation", invocationId, requestId: undefined },
+  });
+  const items = effects.flatMap((it) => (it.kind === "enqueue-outbox" ? it : []));
+  await partition.apply(stub({ kind: "deliver", producer: 0, items }));
+}
+
+const lastEntry = async (partition: TestPartition, id: InvocationId) =>
+  Buffer.from((await partition.entries(id)).at(-1)?.body ?? []).toString();
+const dropped = (effects: readonly Effect[]) =>
+  effects.filter(({ kind }) => kind === "message-dropped");
+
+const PAIRS = [
+  ["acme", "beta"],
+  ["acme", undefined],
+  [undefined, "beta"],
+] as const;
+
+test.each(PAIRS)(
+  "a call of %s is not stopped by that of %s, which gets 409",
+  async (own, other) => {
+    const first = await TestPartition.open();
+    await charge(first, OWNER, own);
+    await charge(first, OTHER, other);
+    await first.flush();
+    const partition = await first.crash();
+    expect(await lastEntry(partition, OTHER)).toContain(KEY_TAKEN_MESSAGE);
+
+    const cancel = { targetId: CHARGE, signal: CANCEL_SIGNAL, result: VOID, tenant: other };
+    const effects = await partition.attempt(OTHER, command({ kind: "send-signal", ...cancel }));
+    await kill(partition, OTHER);
+
+    expect(dropped(effects)).toMatchObject([{ targetId: CHARGE, tenant: other }]);
+    expect(await partition.status(CHARGE)).toBe("invoked");
+    expect(await partition.entries(CHARGE)).toHaveLength(1);
+    await kill(partition, OWNER);
+    expect(await partition.status(CHARGE)).toBe("completed");
+  },
+);
+
+test.each(PAIRS)("the result of %s is kept from a send of %s", async (own, other) => {
+  const partition = await TestPartition.open();
+  await charge(partition, OWNER, own);
+  await partition.attempt(CHARGE, PIN, output("receipt"), END);
+
+  const effects = await charge(partition, OTHER, other, true);
+  const attach = { targetId: CHARGE, completionId: 2, tenant: other };
+  await partition.attempt(OTHER, command({ kind: "attach-invocation", ...attach }));
+
+  expect(dropped(effects)).toMatchObject([{ targetId: CHARGE, service: "Service", tenant: other }]);
+  expect(await partition.status(CHARGE)).toBe("completed");
+  expect(await lastEntry(partition, OWNER)).toContain("receipt");
+  expect(await lastEntry(partition, OTHER)).toContain("not found");
+});
+
+test("the backend still signals a call that has refused it", async () => {
+  const partition = await TestPartition.open();
+  await charge(partition, OWNER, "acme");
+  await charge(partition, OTHER, undefined);
+
+  const signal = { kind: "send-signal", targetId: CHARGE, signal: 17, result: VOID } as const;
+  await partition.attempt(OTHER, command(signal));
+
+  expect(await partition.entries(CHARGE)).toHaveLength(2);
+});
+
+test("a rerun under the key is not killed by a caller that was refused before", async () => {
+  const partition = await TestPartition.open();
+  await charge(partition, OWNER, "acme");
+  await kill(partition, CHARGE);
+  await charge(partition, OTHER, "beta");
+  const ids = { invocationId: CHARGE, newInvocationId: CHARGE, requestId: undefined };
+  const pinChange = { kind: "keep" };
+  await partition.apply(
+    stub({ kind: "restart-invocation", ...ids, from: 0, pinChange, retention: KEPT }),
+  );
+
+  await kill(partition, OTHER);
+
+  expect(await partition.status(CHARGE)).toBe("invoked");
+});
+
+test.each(["call", "send"] as const)("a client's %s gets 409, also when retried", async (mode) => {
+  const partition = await TestPartition.open();
+  await charge(partition, OWNER, "acme");
+  const asked = { ...invoke(CHARGE, { mode }, requestId(1)), submission: "first" };
+
+  for (const effects of [await partition.apply(asked), await partition.apply(asked)]) {
+    const failure = { code: 409, message: KEY_TAKEN_MESSAGE };
+    const reply = { kind: "result", result: { kind: "failure", failure } };
+    expect(effects).toMatchObject([{ kind: "reply", reply }]);
+    expect(() => requireSubmitted(stub(reply))).toThrow(
+      expect.objectContaining({ code: "INVOCATION_CONFLICT" }),
+    );
+  }
+});
