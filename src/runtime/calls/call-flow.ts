@@ -64,9 +64,9 @@ export interface ParsedCallFlow {
 }
 
 const OTHER_LEVEL_MESSAGE =
-  "a call with a tenant's or an end user's token stays in its scope, and its value for stet.limit " +
-  "may name another tenant's level. Take the tenant from {scope}, and write the first part of " +
-  "the limit yourself, or declare NAME/* in stet.rules for each name that it may have";
+  "a call with a tenant's or an end user's token stays in its scope, and its value for " +
+  "stet.limit may name another tenant's level. Take the tenant from {scope}. Write the first " +
+  "part of the limit yourself, or declare NAME/* in stet.rules for each name that it may have";
 
 const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
 
