@@ -23,6 +23,7 @@ export function mergePartitionMetadata(
 ): PartitionMetadata & Record<keyof PartitionMetadata, unknown> {
   const called = sources.flatMap(({ schedulesCalledUpToMs }) => schedulesCalledUpToMs ?? []);
   const purged = sources.flatMap(({ purgedUpToMs }) => purgedUpToMs ?? []);
+  const swept = sources.flatMap(({ timersSweptToMs }) => timersSweptToMs ?? []);
   return {
     formatVersion: INITIAL_METADATA.formatVersion,
     minReaderVersion: INITIAL_METADATA.minReaderVersion,
@@ -36,6 +37,8 @@ export function mergePartitionMetadata(
     rules: mergeRules(sources.map(({ rules }) => rules)),
     schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
     purgedUpToMs: purged.length === 0 ? undefined : Math.max(...purged),
+    // The sweep continues where the slowest source stands, and begins anew if one has not begun.
+    timersSweptToMs: swept.length < sources.length ? undefined : Math.min(...swept),
   };
 }
 

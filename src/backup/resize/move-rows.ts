@@ -50,6 +50,7 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   streamHead: byKey,
   streamChunk: byKey,
   timer: byTimer,
+  sleepPage: byKey,
   expiry: byTimer,
   slots: byLimit,
   claims: byKey,

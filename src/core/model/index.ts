@@ -139,6 +139,7 @@ export type {
   InvokedStatus,
   JournalPosition,
   JournalSize,
+  OpenSleep,
   PausedStatus,
   ResponseSink,
   ScheduledStatus,

@@ -163,6 +163,16 @@ export interface JournalPosition {
    * keeps a repeated failure from being stored again.
    */
   readonly lastEvent: string | undefined;
+  /** The latest sleeps that have a timer; see `core/state-machine/open-sleeps.ts`. Format 8. */
+  readonly sleeps?: readonly OpenSleep[] | undefined;
+  /** The number of pages that hold earlier sleeps. Undefined if there are none. */
+  readonly sleepPageCount?: number | undefined;
+}
+
+/** A sleep that has not completed, with the time of its timer. */
+export interface OpenSleep {
+  readonly timeMs: number;
+  readonly completionId: number;
 }
 
 interface LiveStatus {

@@ -20,6 +20,7 @@ import {
 } from "#base/wire-codec";
 import { COMPRESSED_BYTES_MIN, compress, decompress } from "#compression";
 import type { AttemptEvent, InvocationId, QueuedRetry } from "#core/model/index";
+import type { SleepTimer } from "#core/state-machine/command";
 import type { RewoundSchedule } from "#core/state-machine/commands/rewind-times";
 import type {
   Command,
@@ -140,13 +141,15 @@ export const attemptReportFields = {
   sequence: optional(5, uint),
 };
 
+const sleepTimer = variant<SleepTimer>(1, {
+  timeMs: field(1, uint),
+  invocationId: field(2, invocationIdCodec),
+  completionId: field(3, uint),
+  incarnation: fieldWithDefault(4, uint, 0),
+});
+
 const timerCodec: Codec<Timer> = union<Timer>({
-  sleep: variant(1, {
-    timeMs: field(1, uint),
-    invocationId: field(2, invocationIdCodec),
-    completionId: field(3, uint),
-    incarnation: fieldWithDefault(4, uint, 0),
-  }),
+  sleep: sleepTimer,
   start: variant(2, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
   schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
   group: variant(4, { timeMs: field(1, uint), groupId: field(2, invocationIdCodec) }),
@@ -206,6 +209,10 @@ const commandCodec: Codec<Command> = union<Command>({
   }),
   "attempt-event": variant(2, { ...attemptReportFields, requestId: optional(6, requestIdCodec) }),
   "fire-timers": variant(3, { timers: repeated(1, timerCodec) }),
+  "sweep-timers": variant(38, {
+    timers: repeated(1, sleepTimer.codecOf("sleep")),
+    upToMs: field(2, uint),
+  }),
   deliver,
   "truncate-outbox": variant(5, { upTo: field(1, uint), cut: optional(2, uint) }),
   "mark-cut": variant(26, { cut: field(1, uint) }),

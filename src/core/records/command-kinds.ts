@@ -68,6 +68,12 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
       for (const timer of timers) if ("invocationId" in timer) visit(timer.invocationId);
     },
   },
+  "sweep-timers": {
+    bytes: 0,
+    rows: ({ timers }, visit) => {
+      for (const { invocationId } of timers) visit(invocationId);
+    },
+  },
   "renew-retries": {
     bytes: 0,
     rows: ({ retries }, visit) => {

@@ -21,6 +21,7 @@ import type {
   InvocationStatus,
   JournalEntry,
   JournalPosition,
+  OpenSleep,
   ResponseSink,
   StartedInvocationFields,
   StoredRetry,
@@ -144,6 +145,17 @@ export const storedRetryCodec = message<StoredRetry>({
   ownFailures: optional(23, uint),
 });
 
+const openSleepCodec = message<OpenSleep>({ timeMs: field(1, uint), completionId: field(2, uint) });
+
+/** The row of a page of open sleeps. */
+export interface StoredSleepPage {
+  readonly sleeps: readonly OpenSleep[];
+}
+
+export const sleepPageCodec: Codec<StoredSleepPage> = message<StoredSleepPage>({
+  sleeps: repeated(1, openSleepCodec),
+});
+
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
   length: field(1, uint),
   commandCount: field(2, uint),
@@ -151,6 +163,8 @@ const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
   eventCount: field(4, uint),
   lastEvent: optional(5, string),
   bytes: optional(6, uint),
+  sleeps: optionalList(7, openSleepCodec),
+  sleepPageCount: optional(8, uint),
 });
 
 const queueCodec: Codec<InboxedPosition> = message<InboxedPosition>({
@@ -357,6 +371,11 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     incarnation: field(2, uint),
     from: field(3, uint),
     requestId: optional(4, requestIdCodec),
+  }),
+  "drop-sleeps": variant(26, {
+    targetId: field(1, invocationIdCodec),
+    incarnation: field(2, uint),
+    page: field(3, uint),
   }),
   "release-lock": variant(9, {
     targetId: field(1, invocationIdCodec),

@@ -23,6 +23,7 @@ import { applyPurgeInvocation, applyPurgeJournal } from "./commands/purge-invoca
 import { applyRestartInvocation } from "./commands/restart-invocation.ts";
 import { applyResumeInvocation } from "./commands/resume-invocation.ts";
 import { applyRewindTimes } from "./commands/rewind-times.ts";
+import { applySweepTimers } from "./commands/sweep-timers.ts";
 import { applyObjectMaintenance } from "./commands/tend-objects.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
 import { eventIdsIn } from "./event-rules.ts";
@@ -173,6 +174,7 @@ type OwnTablesKind =
   | "wake-limits"
   | "change-level"
   | "rewind-times"
+  | "sweep-timers"
   | "review-claims"
   | "write-streams";
 
@@ -203,6 +205,9 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
       return;
     case "rewind-times":
       applyRewindTimes(turn, command);
+      return;
+    case "sweep-timers":
+      applySweepTimers(turn, command);
       return;
     case "review-claims":
       applyReviewClaims(turn, command);

@@ -80,6 +80,8 @@ export type Timer =
   /** A schedule is due to wake up. */
   | { readonly kind: "schedule"; readonly timeMs: number; readonly scheduleId: InvocationId };
 
+export type SleepTimer = Extract<Timer, { readonly kind: "sleep" }>;
+
 /** Expired data of completed invocations; the leader proposes its removal at the next cleanup. */
 export interface RetentionExpiry {
   readonly kind: "completion" | "journal";
@@ -185,6 +187,13 @@ export type Command =
   | (ImportBatch & { readonly kind: "import-rows"; readonly requestId: RequestId | undefined })
   | (ProducerList & { readonly kind: "list-producers"; readonly requestId: RequestId | undefined })
   | { readonly kind: "fire-timers"; readonly timers: readonly Timer[] }
+  /** Removes or lists the timers of sleeps. It needs the format feature `listed-sleeps`. */
+  | {
+      readonly kind: "sweep-timers";
+      readonly timers: readonly SleepTimer[];
+      /** With this record, the sweep has visited all timers before this time. */
+      readonly upToMs: number;
+    }
   | {
       readonly kind: "deliver";
       /** Partition whose outbox the messages come from. */

@@ -33,6 +33,7 @@ import { initialJournalPosition } from "./journal-draft.ts";
 import { appendCompletionToFeed, appendFeedChange } from "./note-change.ts";
 import { expireAfterHandler, succeededWithoutCancel } from "./objects/expiry.ts";
 import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts";
+import { dropSleeps } from "./open-sleeps.ts";
 import { REPLY_RETENTION_MS, rememberEndedRequest } from "./repeated-request.ts";
 import { dropSinkPageLater, respondToAllSinks } from "./sinks.ts";
 import { detachFromStreams } from "./streams/callers.ts";
@@ -176,6 +177,7 @@ function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocati
   appendCompletionToFeed(turn, id, metadata, result);
   sendEndEvents(turn, announced);
   respondToAllSinks(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
+  dropSleeps(turn, id, metadata.incarnation, ending.journal);
 
   if (metadata.retention.completionMs > 0) retainCompleted(turn, ending);
   else forget(turn, ending);

@@ -15,8 +15,10 @@ import {
   type SignalId,
   type StartedInvocationFields,
 } from "#core/model/index";
+import type { SleepTimer } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import { hasWaitsFeature } from "./flow-control/wait-rule.ts";
+import { listSleep, type SleepList, unlistSleep } from "./open-sleeps.ts";
 import type { NotificationKey } from "./partition-state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -42,6 +44,7 @@ export class JournalDraft {
   #outputIndex: number | undefined;
   #eventCount: number;
   #lastEvent: string | undefined;
+  #sleepList: SleepList;
 
   constructor(
     turn: Turn,
@@ -57,6 +60,7 @@ export class JournalDraft {
     this.#outputIndex = started.journal.outputIndex;
     this.#eventCount = started.journal.eventCount;
     this.#lastEvent = started.journal.lastEvent;
+    this.#sleepList = started.journal;
   }
 
   /** Returns the journal's current position. */
@@ -68,6 +72,8 @@ export class JournalDraft {
       outputIndex: this.#outputIndex,
       eventCount: this.#eventCount,
       lastEvent: this.#lastEvent,
+      sleeps: this.#sleepList.sleeps,
+      sleepPageCount: this.#sleepList.sleepPageCount,
     };
   }
 
@@ -82,6 +88,11 @@ export class JournalDraft {
     this.#append({ type, body, appendedAtMs: this.#turn.nowMs });
     this.#lastEvent = undefined;
     return this.#commandCount++;
+  }
+
+  /** Notes the timer of a sleep, so that it ends with the invocation. */
+  listSleep(timer: SleepTimer): void {
+    this.#sleepList = listSleep(this.#turn, this.#sleepList, timer);
   }
 
   /** True if the journal holds a notification of this id. */
@@ -104,6 +115,8 @@ export class JournalDraft {
     const body = encodeCompletion(type, completionId, result);
     const entry = { type, body, appendedAtMs: this.#turn.nowMs };
     this.#append(entry);
+    if (type === NOTIFICATION_TYPES.sleep)
+      this.#sleepList = unlistSleep(this.#turn, this.#sleepList, completionId);
     if (ack === "full") this.#notify(entryIndex, entry);
     else this.#acknowledgeRun(entryIndex, completionId);
     return entryIndex;
@@ -186,6 +199,8 @@ export function initialJournalPosition({ inputBytes: bytes }: InvocationMetadata
     outputIndex: undefined,
     eventCount: 0,
     lastEvent: undefined,
+    sleeps: undefined,
+    sleepPageCount: undefined,
   };
 }
 
@@ -206,5 +221,7 @@ export function journalPositionAfter(
     if (bytes !== undefined) bytes += body.length;
     length++;
   }
-  return { length, bytes, commandCount, outputIndex, eventCount, lastEvent: undefined };
+  const { sleeps, sleepPageCount } = before ?? {};
+  const counts = { length, bytes, commandCount, outputIndex, eventCount };
+  return { ...counts, lastEvent: undefined, sleeps, sleepPageCount };
 }

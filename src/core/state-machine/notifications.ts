@@ -6,10 +6,12 @@ import {
   type SignalId,
   type StartedInvocationFields,
 } from "#core/model/index";
+import type { SleepTimer } from "./command.ts";
 import type { StartedStatus } from "./completion.ts";
 import { hasRunBefore, type ResumedInboxedStatus, startOrWait } from "./flow-control/admission.ts";
 import { JournalDraft } from "./journal-draft.ts";
 import { signalKey } from "./notification-head.ts";
+import { listSleep } from "./open-sleeps.ts";
 import { completeWithOutput } from "./output.ts";
 import type { NotificationKey } from "./partition-state.ts";
 import { isFutureResolved } from "./resolve-future.ts";
@@ -92,6 +94,19 @@ export function startedFieldsOf(
   status: StartedStatus | ResumedInboxedStatus,
 ): StartedInvocationFields {
   return status.kind === "inboxed" ? status.resumed : status;
+}
+
+/** Lists a sleep whose timer no attempt has just set, so that it ends with its invocation. */
+export function listOpenSleep(turn: Turn, timer: SleepTimer): void {
+  const status = turn.state.invocations.get(timer.invocationId);
+  if (status?.metadata.incarnation !== timer.incarnation || !takesNotifications(status)) return;
+  const before = startedFieldsOf(status).journal;
+  const list = listSleep(turn, before, timer);
+  if (list === before) return;
+  const journal = { ...before, ...list };
+  const changed =
+    status.kind === "inboxed" ? { resumed: { ...status.resumed, journal } } : { journal };
+  turn.state.invocations.put(timer.invocationId, { ...status, ...changed });
 }
 
 function settle(

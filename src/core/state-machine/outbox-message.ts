@@ -93,6 +93,13 @@ export type OutboxMessage =
       /** The operator's waiting request. Undefined if the kill was propagated from a caller. */
       readonly requestId: RequestId | undefined;
     }
+  /** A partition's message to itself: remove a page of an ended invocation's sleeps. */
+  | {
+      readonly kind: "drop-sleeps";
+      readonly targetId: InvocationId;
+      readonly incarnation: number;
+      readonly page: number;
+    }
   /**
    * A partition's message to itself: continue to pass a key's lock to its next waiter. `targetId`
    * held the lock, and has ended.

@@ -4,6 +4,7 @@ import type {
   InvocationResult,
   InvocationStatus,
   JournalEntry,
+  OpenSleep,
   ResponseSink,
   ScheduleStatus,
 } from "#core/model/index";
@@ -229,6 +230,20 @@ export interface SinkPageTable {
   delete(page: number): void;
 }
 
+/** Identifies a page of sleeps. Each run of an invocation numbers its pages from 0. */
+export interface SleepPageId {
+  readonly invocationId: InvocationId;
+  readonly incarnation: number;
+  readonly page: number;
+}
+
+/** Open sleeps that did not fit into the row of their invocation; see `open-sleeps.ts`. */
+export interface SleepPageTable {
+  add(id: SleepPageId, sleeps: readonly OpenSleep[]): void;
+  /** Removes a page, which must exist, and returns its sleeps. */
+  take(id: SleepPageId): readonly OpenSleep[];
+}
+
 /** The status of each schedule. */
 export interface ScheduleTable {
   get(id: InvocationId): ScheduleStatus | undefined;
@@ -243,6 +258,9 @@ export interface ScheduleTable {
 export interface TimerTable {
   add(timer: AnyTimer): void;
   remove(timer: AnyTimer): void;
+  /** The sweep has visited all timers before this time. Undefined until it begins. */
+  sweptToMs(): number | undefined;
+  setSweptToMs(timeMs: number): void;
 }
 
 /** Messages to other partitions. Only the leader reads them. */
@@ -327,6 +345,7 @@ export interface PartitionState {
   readonly journals: JournalTables;
   readonly objects: ObjectTables;
   readonly sinkPages: SinkPageTable;
+  readonly sleepPages: SleepPageTable;
   readonly schedules: ScheduleTable;
   readonly timers: TimerTable;
   readonly outbox: OutboxTable;

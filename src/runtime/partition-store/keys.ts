@@ -61,6 +61,7 @@ export const TABLES = {
   objectEntry: 46,
   objectQueue: 47,
   retry: 48,
+  sleepPage: 49,
 } as const;
 
 /**

@@ -23,6 +23,7 @@ import { RememberedReplyRows } from "./rows/reply-rows.ts";
 import { ScheduleRows } from "./rows/schedule-rows.ts";
 import { DeliveredSequenceRows, producerRows } from "./rows/sender-rows.ts";
 import { ResponseSinkPageRows } from "./rows/sink-page-rows.ts";
+import { SleepPageRows } from "./rows/sleep-page-rows.ts";
 import { StreamRows } from "./rows/stream-rows.ts";
 import { TimerRows } from "./rows/timer-rows.ts";
 import { PartitionTables } from "./scans.ts";
@@ -57,6 +58,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly journals: JournalRows;
   readonly objects: ObjectRows;
   readonly sinkPages: ResponseSinkPageRows;
+  readonly sleepPages: SleepPageRows;
   readonly schedules: ScheduleRows;
   readonly timers: TimerRows;
   readonly outbox: OutboxRows;
@@ -120,6 +122,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.journals = this.invocations.journals;
     this.objects = new ObjectRows(context);
     this.sinkPages = new ResponseSinkPageRows(context);
+    this.sleepPages = new SleepPageRows(context);
     this.schedules = new ScheduleRows(context);
     this.timers = new TimerRows(context);
     this.outbox = new OutboxRows(context);

@@ -487,10 +487,10 @@ export class PartitionTables {
     return segments;
   }
 
-  /** Returns at most `limit` timers after `after`, in order of time. */
-  async timers(after: Timer | undefined, limit: number): Promise<readonly Timer[]> {
+  /** Returns at most `limit` timers in order of time: after `after`, or else from `fromMs`. */
+  async timers(after: Timer | undefined, limit: number, fromMs = 0): Promise<readonly Timer[]> {
     const prefix = tablePrefix(this.#partitionId, TABLES.timer);
-    const start = after === undefined ? prefix : keyAfter(timerKey(prefix, after));
+    const start = after ? keyAfter(timerKey(prefix, after)) : sequenceKey(prefix, fromMs);
     const rows = await this.#reader.scan({ start, end: prefixEnd(prefix) }, { limit });
     return rows.map(({ key }) => readTimerKey(key));
   }

@@ -81,6 +81,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     endedRequests: { find: "stored" },
     replies: { find: "stored" },
     sinkPages: "no contents",
+    sleepPages: "no contents",
     timers: "no contents",
     outbox: "no contents",
     deliveries: "no contents",

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { openRocksDbReader } from "#engine";
+import { eventually } from "#fixtures/eventually";
 import { PartitionTables } from "#runtime/partition-store/index";
 import { fixtureNames } from "../../simulation/stored-data/fixture.ts";
 import type { RecordedOutage } from "../../simulation/stored-data/outage/record-outage.ts";
@@ -23,6 +24,16 @@ function unpack(name: string): string {
   return directory;
 }
 
+/** The status of the invocation of each sleep's timer. */
+async function ownersOfSleeps(tables: PartitionTables): Promise<string[]> {
+  const owners = [];
+  for (const timer of await tables.timers(undefined, 100)) {
+    if (timer.kind !== "sleep") continue;
+    owners.push((await tables.invocation(timer.invocationId))?.kind ?? "purged");
+  }
+  return owners;
+}
+
 test("the outage of v7 has skipped retries, a suspect, dead timers and compressed values", async () => {
   const directory = unpack("v7");
   const store = await openRocksDbReader(join(directory, "data/upgraded/db"));
@@ -32,11 +43,7 @@ test("the outage of v7 has skipped retries, a suspect, dead timers and compresse
   const retries = [];
   for await (const [, call] of tables.invocations())
     if (call.kind === "invoked") retries.push(call.retry);
-  const owners = [];
-  for (const timer of await tables.timers(undefined, 100)) {
-    if (timer.kind !== "sleep") continue;
-    owners.push((await tables.invocation(timer.invocationId))?.kind ?? "purged");
-  }
+  const owners = await ownersOfSleeps(tables);
   const log = readFileSync(join(directory, "data/upgraded/log-store/0000000000000001.log"));
 
   expect({
@@ -108,7 +115,21 @@ describe.each(cases)("the outage of $name, from its $source", ({ name, source })
     expect(await server.call("Desk/logged/read")).toBe(logged);
   });
 
-  test("wakes the call whose timer lies among those of ended calls", async () => {
+  test("loses the timers of ended calls once the upgrade is finished", async () => {
+    const folder = join(directory, source === "data" ? "data" : "restored", "upgraded/db");
+    const readOwners = async () => {
+      const store = await openRocksDbReader(folder);
+      return ownersOfSleeps(new PartitionTables(store, 0)).finally(() => store.close());
+    };
+    expect(await readOwners()).toHaveLength(4);
+
+    await server.stet("cluster", "finish-upgrade", "--yes");
+
+    const sleeper = expect.stringMatching(/^(invoked|suspended)$/);
+    await eventually(async () => expect(await readOwners()).toEqual([sleeper]), 250);
+  });
+
+  test("wakes the call whose timer lay among those of ended calls", async () => {
     await server.kill();
     server = await start(31 * DAY_MS);
 

@@ -1,5 +1,6 @@
 /** Chapters of the story for the features that have tables or fields of their own. */
 import { assert } from "#base/assert";
+import { SLEEPS_MAX } from "#core/state-machine/open-sleeps";
 import type { TestPartition } from "#fixtures/partition";
 import {
   callOf,
@@ -14,6 +15,7 @@ import {
   runResult,
 } from "#fixtures/partition-commands";
 import { ingest, listProducers } from "#fixtures/partition-producers";
+import { LoopedPartition } from "./looped-partition.ts";
 import { documentOf } from "./outage/services.ts";
 
 export async function audit(partition: TestPartition): Promise<void> {
@@ -93,6 +95,22 @@ export async function earlyEnds(partition: TestPartition): Promise<void> {
   const sleep = command({ kind: "sleep", wakeUpTimeMs: 2 ** 45, completionId: 1 });
   await partition.apply(invoke(local("in-time")));
   await partition.attempt(local("in-time"), PIN, sleep, output(), END);
+}
+
+/** A sweep removes and lists older timers. Of two calls with a page of sleeps, one ends. */
+export async function listedSleeps(partition: TestPartition): Promise<void> {
+  const stored = await (await partition.tables()).timers(undefined, 1_000);
+  const timers = stored.filter((timer) => timer.kind === "sleep");
+  await partition.apply({ kind: "sweep-timers", timers, upToMs: 2 ** 45 });
+  const calls = new LoopedPartition(partition, 43);
+  const sleeps = Array.from({ length: SLEEPS_MAX + 1 }, (_, at) =>
+    command({ kind: "sleep", wakeUpTimeMs: 2 ** 45, completionId: at + 1 }),
+  );
+  for (const name of ["sleeps-on", "sleeps-no-more"]) {
+    await calls.invoke(name, {});
+    await calls.attempt(name, PIN, ...sleeps);
+  }
+  await calls.attempt("sleeps-no-more", output(), END);
 }
 
 export async function largeValues(partition: TestPartition): Promise<void> {

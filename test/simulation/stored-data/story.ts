@@ -16,6 +16,7 @@ import {
   audit,
   earlyEnds,
   largeValues,
+  listedSleeps,
   releaseSides,
   retries,
   subscriptions,
@@ -64,6 +65,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     earlyEnds,
     largeValues,
     retries,
+    listedSleeps,
   ];
   for (const chapter of chapters) {
     await chapter(partition);

@@ -21,6 +21,7 @@ import { applyGroupInstruction, applyGroupResult } from "../groups/member.ts";
 import { joinGroupInSourceOrder } from "../groups/record-order.ts";
 import { send, sendResultToSink } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
+import { dropSleepPage } from "../open-sleeps.ts";
 import { type OutboxMessage, receiverIdOf } from "../outbox-message.ts";
 import { finishScheduleRun } from "../schedules.ts";
 import { dropSinkPage, respondToSinkPage } from "../sinks.ts";
@@ -96,6 +97,9 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
     }
     case "continue-kill":
       continueKill(turn, message);
+      return;
+    case "drop-sleeps":
+      dropSleepPage(turn, message);
       return;
     case "release-lock":
       if (turn.state.objects.lock(message.instance) === message.targetId) {

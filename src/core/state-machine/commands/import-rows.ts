@@ -16,7 +16,12 @@ import type { ImportedInvocation, ImportedRow, ImportedWaitRow } from "../import
 import { journalPositionAfter } from "../journal-draft.ts";
 import { reply, send, sendResultToSink } from "../messages.ts";
 import { appendFeedChange } from "../note-change.ts";
-import { resumeStartedInvocation, startedFieldsOf, takesNotifications } from "../notifications.ts";
+import {
+  listOpenSleep,
+  resumeStartedInvocation,
+  startedFieldsOf,
+  takesNotifications,
+} from "../notifications.ts";
 import { afterStateChange, beforeStateChange } from "../objects/state-changes.ts";
 import { endedByCancel } from "../output.ts";
 import { isFutureResolved } from "../resolve-future.ts";
@@ -174,7 +179,9 @@ function wake(turn: Turn, row: ImportedWaitRow): void {
   const { incarnation, target } = status.metadata;
   const waiter = { invocationId: id, completionId: row.completionId, incarnation };
   if (row.kind === "sleep") {
-    turn.state.timers.add({ kind: "sleep", timeMs: row.timeMs, ...waiter });
+    const timer = { kind: "sleep", timeMs: row.timeMs, ...waiter } as const;
+    turn.state.timers.add(timer);
+    listOpenSleep(turn, timer);
   } else if (row.kind === "await-result") {
     const { targetId, notificationType } = row;
     const blocking = notificationType !== NOTIFICATION_TYPES.getInvocationOutput;

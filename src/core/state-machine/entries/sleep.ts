@@ -22,5 +22,6 @@ export function applySleep(
     incarnation,
   } as const;
   turn.state.timers.add(timer);
+  draft.listSleep(timer);
   turn.effects.push({ kind: "set-timer", timer });
 }

@@ -58,6 +58,8 @@ export interface PartitionMetadata extends StoredFormat {
    * `InvocationTable.purgedUpToMs`.
    */
   readonly purgedUpToMs?: number | undefined;
+  /** The progress of the sweep of timers; see `TimerTable.sweptToMs`. */
+  readonly timersSweptToMs?: number | undefined;
   /**
    * The latest backup cut (a consistent point across partitions). Undefined in a cluster that has
    * made no backup.
@@ -82,6 +84,7 @@ export const partitionMetadataCodec = message<PartitionMetadata>({
   schedulesCalledUpToMs: optional(8, uint),
   cut: optional(9, message<BackupCutPosition>({ number: field(1, uint), index: field(2, uint) })),
   purgedUpToMs: optional(10, uint),
+  timersSweptToMs: optional(11, uint),
   ...format,
 });
 

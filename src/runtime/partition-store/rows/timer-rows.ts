@@ -1,6 +1,7 @@
 import type { AnyTimer, TimerTable } from "#core/state-machine/index";
 import type { WriteBatch } from "#engine";
 import { TABLES, tablePrefix } from "../keys.ts";
+import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
 import type { StoredTable, TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
@@ -12,8 +13,10 @@ export class TimerRows implements TimerTable {
   readonly #timers: WriteOnlyTable;
   readonly #timerPrefix: Uint8Array;
   readonly #expiries: ExpiryRows;
+  readonly #metadata: CurrentMetadata;
 
-  constructor({ partitionId, undo, tables }: TableContext) {
+  constructor({ partitionId, undo, tables, metadata }: TableContext) {
+    this.#metadata = metadata;
     // Allow adding an existing timer: a handler may request the same sleep twice, and only some
     // replicas may have flushed the first.
     const timers = new WriteOnlyTable(undo, rowAssertion(partitionId, "timer"), {
@@ -32,6 +35,14 @@ export class TimerRows implements TimerTable {
   remove(timer: AnyTimer): void {
     if (tableOfTimer(timer) === "expiry") this.#expiries.change(timer, "remove");
     else this.#timers.remove(timerName(timer), () => timerKey(this.#timerPrefix, timer));
+  }
+
+  sweptToMs(): number | undefined {
+    return this.#metadata.row.timersSweptToMs;
+  }
+
+  setSweptToMs(timersSweptToMs: number): void {
+    this.#metadata.change({ timersSweptToMs });
   }
 }
 

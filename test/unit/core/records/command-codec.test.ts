@@ -135,8 +135,9 @@ const attemptEvent = union<AttemptEvent>({
 });
 
 const ids = list(invocationId);
+const sleep = { timeMs: uint, invocationId, completionId: uint, incarnation: uint };
 const timer = union<Timer>({
-  sleep: { timeMs: uint, invocationId, completionId: uint, incarnation: uint },
+  sleep,
   start: { timeMs: uint, invocationId },
   schedule: { timeMs: uint, scheduleId: invocationId },
   group: { timeMs: uint, groupId: invocationId },
@@ -215,6 +216,7 @@ const message = union<OutboxMessage>({
     from: uint,
     requestId: optional(fc.record({ epoch: uint, sequence: uint })),
   },
+  "drop-sleeps": { targetId: invocationId, incarnation: uint, page: uint },
   "release-lock": { targetId: invocationId, instance: text },
   "start-waiters": { targetId: invocationId },
   "ask-ticket": {
@@ -432,6 +434,10 @@ const commands: Cases<Command> = {
   },
   "attempt-event": { invocationId, token: uint, events: list(attemptEvent) },
   "fire-timers": { timers: list(timer) },
+  "sweep-timers": {
+    timers: list(fc.record({ kind: fc.constant("sleep" as const), ...sleep })),
+    upToMs: uint,
+  },
   deliver: {
     producer: uint,
     items: list(fc.record({ sequence: uint, message })),

@@ -74,6 +74,7 @@ test.each(commands)("%s counts what its record takes", (_what, each) => {
 
 test.each([
   { kind: "renew-retries", retries: [{ invocationId: "a" }, { invocationId: "b" }] },
+  { kind: "sweep-timers", timers: [{ invocationId: "a" }, { invocationId: "b" }] },
   { kind: "rewind-times", retries: ["a"], leases: ["b"] },
 ])("the rows of $kind are read ahead", (given) => {
   const ids: string[] = [];

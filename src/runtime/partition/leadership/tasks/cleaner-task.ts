@@ -1,5 +1,5 @@
-import type { InvocationStatus } from "#core/model/index";
-import { AdaptivePageSize } from "#runtime/partition-store/index";
+import type { InvocationId, InvocationStatus } from "#core/model/index";
+import { AdaptivePageSize, type PartitionStore } from "#runtime/partition-store/index";
 import { RetentionCleaner } from "../cleaner.ts";
 import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
@@ -20,12 +20,7 @@ export function retentionCleanerTask(context: LeaderTaskContext): LeaderTask {
     },
     purge: async (expiries) => {
       const ids = expiries.map(({ invocationId }) => invocationId);
-      await store.invocations.preload(ids);
-      const sizes = ids.map((id) => resultBytesOf(store.invocations.getIfStored(id)));
-      size.note(
-        ids.length,
-        sizes.reduce((sum, bytes) => sum + bytes, 0),
-      );
+      await noteResultSizes(store, ids, size);
       const paused = context.paused();
       const due = paused === undefined ? expiries : await paused.select(expiries);
       return due.length === 0 || context.apply({ kind: "purge-expired", expiries: due });
@@ -38,6 +33,21 @@ export function retentionCleanerTask(context: LeaderTaskContext): LeaderTask {
     cleaner.start();
   };
   return { start, onResume: start, close: () => cleaner.close() };
+}
+
+/**
+ * Loads the invocations that a record will read, and adapts the next page to their results.
+ * @param rowCount the number of rows in the page that names them
+ */
+export async function noteResultSizes(
+  { invocations }: PartitionStore,
+  ids: readonly InvocationId[],
+  size: AdaptivePageSize,
+  rowCount = ids.length,
+): Promise<void> {
+  await invocations.preload(ids);
+  const bytes = ids.reduce((sum, id) => sum + resultBytesOf(invocations.getIfStored(id)), 0);
+  size.note(rowCount, bytes);
 }
 
 function resultBytesOf(status: InvocationStatus | undefined): number {

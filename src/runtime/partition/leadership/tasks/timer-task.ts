@@ -2,17 +2,20 @@ import type { Effect, Timer } from "#core/state-machine/index";
 import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 import type { ScheduleRunner } from "../schedule-runner.ts";
 import { TimerQueue } from "../timer-queue.ts";
+import { TimerSweep } from "../timer-sweep.ts";
 
-/** Fires the timers that are due, unless their service is paused. */
+/** Fires the timers that are due, unless their service is paused, and starts their sweep. */
 export class TimerTask implements LeaderTask {
   readonly effectKinds = ["set-timer"] as const;
   readonly #context: LeaderTaskContext;
   readonly #schedules: ScheduleRunner;
+  readonly #sweep: TimerSweep;
   queue: TimerQueue;
 
   constructor(context: LeaderTaskContext, schedules: ScheduleRunner) {
     this.#context = context;
     this.#schedules = schedules;
+    this.#sweep = new TimerSweep(context);
     this.queue = this.#newQueue();
   }
 
@@ -22,6 +25,7 @@ export class TimerTask implements LeaderTask {
 
   onEffect(effect: Effect): void {
     if (effect.kind !== "set-timer") return;
+    if (effect.timer.kind === "sleep") this.#sweep.start();
     const { queue } = this;
     const paused = this.#context.paused();
     if (paused === undefined) {
@@ -46,6 +50,7 @@ export class TimerTask implements LeaderTask {
   }
 
   close(): void {
+    this.#sweep.close();
     this.queue.close();
   }
 
@@ -59,7 +64,10 @@ export class TimerTask implements LeaderTask {
       fireDelay: services.metrics.timerFireDelay,
       pages: async (after, limit) => {
         await services.flush();
-        return services.tables(partitionId).timers(after, limit);
+        const page = await services.tables(partitionId).timers(after, limit);
+        // Sleeps may lie behind a full page.
+        if (page.length === limit || page.some(({ kind }) => kind === "sleep")) this.#sweep.start();
+        return page;
       },
       select: paused && ((page) => paused.select(page)),
       fire: (timers) => this.#fire(timers),
