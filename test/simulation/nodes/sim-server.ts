@@ -174,6 +174,11 @@ export class SimServer {
     });
   }
 
+  /** The number of processes that this server has started. */
+  get runCount(): number {
+    return this.#runs;
+  }
+
   /** Starts a process; what comes of it is seen in `run`, or heard by `onEnded`. */
   start(options: StartOptions = {}): void {
     if (this.run !== undefined) throw new Error(`${this.name} runs`);

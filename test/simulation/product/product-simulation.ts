@@ -17,6 +17,7 @@ import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
 import { withVirtualRuntime } from "../nodes/sdk-endpoint.ts";
 import { checkCharges } from "./charges.ts";
 import { expectSuccess, start } from "./client.ts";
+import { deleteAll } from "./delete-all.ts";
 import { FEATURES } from "./features/index.ts";
 import { jobOf, LONG_MS, underModel } from "./job.ts";
 import { CREDITS, Plan } from "./plan.ts";
@@ -55,7 +56,8 @@ const SILENCE_MS_MAX = 30_000;
  * Tenants call, operators interfere and nodes fail. Then, before any rule is raised, each call that
  * has not ended needs a reason that the ledger bears out, and the calls of probes have to get
  * through. Then all limits are lifted and everything ends, also a last burst that silence follows.
- * At last the ledgers are checked. Clocks stay right, since a rate is only as true as they are.
+ * Then the ledgers are checked. Clocks stay right, since a rate is only as true as they are. At last
+ * everything is deleted, and only the rows that `row-ends.ts` names may stay.
  */
 export class ProductSimulation {
   readonly plan: Plan;
@@ -123,6 +125,7 @@ async function play(run: Run): Promise<number> {
   for (const ledger of run.ledgers) ledger.checkRules(rules);
   await awaitEmptyTables(run);
   await checkCharges(run);
+  await deleteAll(run);
   await run.bank.cluster.converge();
   run.bank.cluster.check();
   return waiting;
@@ -171,10 +174,13 @@ async function awaitEmptyTables(run: Run): Promise<void> {
   const findRows = async (): Promise<string[]> => {
     const found: string[] = [];
     for (const partitionId of partitionIds) {
-      // The timers of long sleeps outlast their cancellation, and streams have one for retention.
+      // Streams have a timer for their retention.
       const unrest = await findUnrest(servers, partitionId, run.world.wallMs + LONG_MS / 2);
       if (unrest !== undefined) found.push(unrest.text);
       const tables = leaderOf(servers, partitionId)?.host?.tables(partitionId);
+      for (const timer of (await tables?.timers(undefined, 1_000)) ?? []) {
+        if (timer.kind !== "stream") found.push(`timer ${JSON.stringify(timer)}`);
+      }
       for (const layout of LEFT_OVER) {
         for await (const row of tables?.scan(layout) ?? []) {
           found.push(`${layout.table} ${JSON.stringify(row)}`);

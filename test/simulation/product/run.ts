@@ -31,6 +31,8 @@ export class Run {
   /** One for each cluster, since a restore also sets rates and budgets back. */
   readonly ledgers: UseLedger[] = [];
   readonly options: BankOptions;
+  /** The present cluster, after those that it has replaced. */
+  readonly banks: BackedUpBank[] = [];
   /** The present cluster. */
   bank!: BackedUpBank;
   /** Faults may have ended attempts, so handlers do not know of every charge. */
@@ -81,6 +83,7 @@ export class Run {
   async startCluster(more: Partial<BankOptions> = {}): Promise<void> {
     this.ledgers.push(new UseLedger());
     this.bank = await BackedUpBank.start({ ...this.options, ...more });
+    this.banks.push(this.bank);
     const { ledger, cluster } = this.bank;
     if (this.options.onLine !== undefined) ledger.onLine = (line) => cluster.log(line);
   }
