@@ -121,7 +121,8 @@ describe.each(cases)("the outage of $name, from its $source", ({ name, source })
       const store = await openRocksDbReader(folder);
       return ownersOfSleeps(new PartitionTables(store, 0)).finally(() => store.close());
     };
-    expect(await readOwners()).toHaveLength(4);
+    // A restored cluster does not wait for the command.
+    if (source === "data") expect(await readOwners()).toHaveLength(4);
 
     await server.stet("cluster", "finish-upgrade", "--yes");
 

@@ -56,8 +56,8 @@ const SILENCE_MS_MAX = 30_000;
  * Tenants call, operators interfere and nodes fail. Then, before any rule is raised, each call that
  * has not ended needs a reason that the ledger bears out, and the calls of probes have to get
  * through. Then all limits are lifted and everything ends, also a last burst that silence follows.
- * Then the ledgers are checked. Clocks stay right, since a rate is only as true as they are. At last
- * everything is deleted, and only the rows that `row-ends.ts` names may stay.
+ * Then the ledgers are checked. Clocks stay right, since a rate is only as true as they are.
+ * At last everything is deleted, and only the rows that `row-ends.ts` names may stay.
  */
 export class ProductSimulation {
   readonly plan: Plan;
