@@ -19,6 +19,7 @@ import { applyGroupInstruction, applyGroupResult } from "../groups/member.ts";
 import { joinGroupInSourceOrder } from "../groups/record-order.ts";
 import { send, sendResultToSink } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
+import { dropSleepPage } from "../open-sleeps.ts";
 import { dropIfOfOtherOwner, isOfOtherOwner } from "../other-owner.ts";
 import { type OutboxMessage, receiverIdOf } from "../outbox-message.ts";
 import { finishScheduleRun } from "../schedules.ts";
@@ -91,6 +92,9 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
     }
     case "continue-kill":
       continueKill(turn, message);
+      return;
+    case "drop-sleeps":
+      dropSleepPage(turn, message);
       return;
     case "release-lock":
       if (turn.state.objects.lock(message.instance) === message.targetId) {
