@@ -21,6 +21,7 @@ import { DeploymentClients } from "./deployments/deployments.ts";
 import { type Feature, FeatureOpener, type NodeParts, runEveryStep } from "./feature.ts";
 import { openAuthentication, openAuthorizer } from "./features/access.ts";
 import { type NodeAudit, openAudit } from "./features/audit.ts";
+import { openBackgroundScans } from "./features/background-scans.ts";
 import { openBackups } from "./features/backups.ts";
 import { createCertificateService, openCertificates } from "./features/certificates.ts";
 import { openChangeFeed } from "./features/change-feed.ts";
@@ -144,6 +145,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({
       rules: openRules,
       limits: openLimitUsage,
+      scans: openBackgroundScans,
       longJournals: openLongJournalNotices,
       streams: openStreams,
       objects: openObjectLists,

@@ -63,6 +63,11 @@ export interface NodeTuning {
   readonly invoker?: Partial<InvokerLimits>;
   readonly partitions?: Pick<
     PartitionHostOptions,
-    "compactionBytes" | "journalPieceBytes" | "outbox" | "digestIntervalMs" | "onDigestReport"
+    | "compactionBytes"
+    | "journalPieceBytes"
+    | "outbox"
+    | "digestIntervalMs"
+    | "digestSliceBytes"
+    | "onDigestReport"
   >;
 }

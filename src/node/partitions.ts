@@ -286,6 +286,7 @@ export class NodePartitions {
       random: world.random,
       logger: logger.child({ component: "partition" }),
       cleanupIntervalMs: configuration.worker.cleanupIntervalMs,
+      scanBytesPerSecond: configuration.worker.scanBytesPerSecond,
       memoryScale: configuration.worker.memoryScale,
       metrics: partitionMetrics(metrics, createLimitRefusalRecorder(metrics, logger, world.clock)),
       tracer: this.#node.tracer,

@@ -47,9 +47,11 @@ export class RemovedDeploymentCleaner {
   }
 
   #scanAfter(delayMs: number): void {
-    if (this.#isClosed || this.#registry.view().document.removed.length === 0) return;
+    // A deployment that is removed during the delay waits for the scan after this one.
+    const removed = this.#registry.view().document.removed.map(({ id }) => id);
+    if (this.#isClosed || removed.length === 0) return;
     this.#nextScan = this.#inventory.scheduler.after(delayMs, () => {
-      this.#forgetUnneeded()
+      this.#forgetUnneeded(removed)
         .catch((error: unknown) => {
           this.#logger.debug("Cannot check yet which removed deployments are in use", { error });
         })
@@ -60,10 +62,10 @@ export class RemovedDeploymentCleaner {
     });
   }
 
-  async #forgetUnneeded(): Promise<void> {
+  async #forgetUnneeded(removed: readonly DeploymentId[]): Promise<void> {
     const schema = this.#registry.view();
     const needed = await findNeeded(schema, this.#inventory.scanner);
-    const ids = schema.document.removed.map(({ id }) => id).filter((id) => !needed.has(id));
+    const ids = removed.filter((id) => !needed.has(id));
     if (ids.length === 0) return;
     await this.#registry.forgetRemoved(new Set(ids));
     this.#logger.info("These removed deployments are no longer in use", { deployments: ids });

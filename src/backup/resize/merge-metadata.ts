@@ -33,6 +33,7 @@ export function mergePartitionMetadata(
     // Drop the last backup cut, which is a position in the old log. The new cluster makes its own
     // backups.
     cut: undefined,
+    digestSlice: undefined,
     rules: mergeRules(sources.map(({ rules }) => rules)),
     schedulesCalledUpToMs: called.length === 0 ? undefined : Math.max(...called),
     purgedUpToMs: purged.length === 0 ? undefined : Math.max(...purged),

@@ -8,6 +8,7 @@
 import { CLUSTER_CONDITIONS, type ConditionKind } from "#base/condition-table";
 import type { Conditions as ConditionsWith } from "#base/conditions";
 import { CUT_OFF_ADVICE } from "#core/errors/attempt-codes";
+import { SCAN_CONDITIONS } from "./scan-conditions.ts";
 import { SERVICE_NOTICES } from "./service-notices.ts";
 import { SIGNATURE_CONDITIONS } from "./signature-conditions.ts";
 
@@ -80,6 +81,7 @@ export const CONDITION_KINDS = {
     lastsMs: 60_000,
     alertAfter: "5m",
   },
+  ...SCAN_CONDITIONS,
   OVERLOADED: {
     component: "ingress",
     severity: "critical",

@@ -63,6 +63,7 @@ import {
 } from "./model-codec.ts";
 import { ingestBatchFields, producerListFields } from "./producer-codec.ts";
 import {
+  digestSliceCodec,
   outboxMessageCodec,
   ruleCodec,
   stateMutationCodec,
@@ -297,7 +298,7 @@ const commandCodec: Codec<Command> = union<Command>({
     retries: optionalList(3, invocationIdCodec),
     leases: optionalList(4, invocationIdCodec),
   }),
-  "check-digest": variant(18, {}),
+  "check-digest": variant(18, { slice: optional(1, digestSliceCodec) }),
   "fire-schedules": variant(19, { turns: repeated(1, scheduleWakeUpCodec) }),
   "put-schedule": variant(20, {
     scheduleId: field(1, invocationIdCodec),

@@ -128,7 +128,7 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   "configure-changes": ABOUT_PARTITION,
   "move-change-sink": ABOUT_PARTITION,
   "mark-cut": ABOUT_PARTITION,
-  "check-digest": ABOUT_PARTITION,
+  "check-digest": { bytes: ({ slice }) => slice?.from.length ?? 0, rows: "none" },
 };
 
 /** Approximate memory of an outbox message besides its fields, and of each object in it. */

@@ -203,6 +203,8 @@ const FIRST_FORMATS = {
   "reruns-under-key": 8,
   /** A stored retry counts a handler's own failures, and a job's failure starts `onFailure`. */
   "own-failures": 8,
+  /** Replicas are compared in slices, and a partition stores how far the round has come. */
+  "digest-slices": 8,
   /** Flow control holds a mounted app to its bound, and a call that a client waits for can pass. */
   "app-bounds": 8,
   /**

@@ -28,6 +28,7 @@ import type {
 } from "#core/model/index";
 import type { WaitsFeatureRule } from "#core/state-machine/flow-control/wait-rule";
 import {
+  type DigestSlice,
   type EventRule,
   type InboxItem,
   type InvocationSink,
@@ -446,3 +447,9 @@ export function areSameRules(
   const stored = encode(rulesCodec, { rules: left });
   return Buffer.compare(stored, encode(rulesCodec, { rules: right })) === 0;
 }
+
+export const digestSliceCodec: Codec<DigestSlice> = message<DigestSlice>({
+  from: field(1, bytes),
+  bytesMax: field(2, uint),
+  equalAtMs: optional(3, uint),
+});

@@ -70,6 +70,7 @@ export function apply(
   const limitsDue = state.limits.order.firstDue;
   const firstEffect = effects.length;
   if (command.kind !== "check-digest") applyCommand(turn, command);
+  else if (command.slice !== undefined) state.setDigestSlice(command.slice);
   rememberReply(turn, command, firstEffect);
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
   // Apply the messages that this partition has sent to itself, including those added along the way.

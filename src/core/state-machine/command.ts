@@ -378,8 +378,20 @@ export type Command =
   | { readonly kind: "tend-objects"; readonly step: CatalogueStep }
   | ChangeLogCommand
   | AppendAudit
-  /** Changes nothing. Every replica computes a digest of its tables at this log index. */
-  | { readonly kind: "check-digest" };
+  /** Every replica computes a digest at this log index: of a slice, or else of all its tables. */
+  | { readonly kind: "check-digest"; readonly slice?: DigestSlice | undefined };
+
+/**
+ * The part of a partition that its replicas compare at one log index. The partition stores the
+ * latest, so that the next leader continues there.
+ */
+export interface DigestSlice {
+  /** The first key, without its partition. It is empty at the start of a round. */
+  readonly from: Uint8Array;
+  readonly bytesMax: number;
+  /** The time at which a round last found all replicas equal. */
+  readonly equalAtMs: number | undefined;
+}
 
 /** A message with its sequence number in the producer's outbox. */
 export interface DeliveredMessage {

@@ -43,6 +43,7 @@ export type {
   Command,
   CommandOf,
   DeliveredMessage,
+  DigestSlice,
   LimitRule,
   LogRecord,
   OperatorStepResult,

@@ -9,7 +9,7 @@ import type {
 } from "#core/model/index";
 import type { AuditTable } from "./audit.ts";
 import type { ChangeTable } from "./change-log.ts";
-import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
+import type { AnyTimer, DigestSlice, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
 import type { GroupedCallsOfKey, GroupTable } from "./groups/group-row.ts";
@@ -354,4 +354,5 @@ export interface PartitionState {
    * the partition has already passed that cut or a later one.
    */
   passCut(number: number, index: number): void;
+  setDigestSlice(slice: DigestSlice): void;
 }

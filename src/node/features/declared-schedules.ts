@@ -2,7 +2,7 @@
  * Reports the schedules that differ from their declarations in code. The leader of the first
  * partition compares them, and only once some code has declared one.
  */
-import { createPartitionScanner } from "#runtime/partition/index";
+import { pacedSchedules } from "#runtime/partition/index";
 import { hasDeclaredSchedules } from "#runtime/schema/service-schedules";
 import type { NodeParts } from "../feature.ts";
 import { loadAdmin } from "../ports/admin.ts";
@@ -21,8 +21,10 @@ export function openDeclaredScheduleNotices(parts: NodeParts) {
 
   async function check(): Promise<void> {
     const [{ findUnappliedSchedules }] = await loadAdmin();
-    const { schedules } = createPartitionScanner(host);
-    const found = await findUnappliedSchedules({ schedules, clock: world.clock }, registry.view());
+    const found = await host.scans.round("declared-schedules", (pace) => {
+      const schedules = pacedSchedules(host, pace);
+      return findUnappliedSchedules({ schedules, clock: world.clock }, registry.view());
+    });
     const detail = found.slice(0, SHOWN_MAX).join(". ");
     conditions.replace("SCHEDULE_NOT_APPLIED", found.length > 0 ? [{ detail }] : []);
     if (found.length > 0) ticksLeft = TICKS_PER_RECHECK;
@@ -40,6 +42,7 @@ export function openDeclaredScheduleNotices(parts: NodeParts) {
       if (!isInUse || isChecking) return;
       if (host.processor(host.partitionOfKey(0n))?.isLeader !== true) {
         conditions.replace("SCHEDULE_NOT_APPLIED", []);
+        host.scans.forget("declared-schedules");
       } else if (--ticksLeft <= 0) {
         ticksLeft = TICKS_PER_CHECK;
         isChecking = true;

@@ -9,7 +9,7 @@ import type { Cluster } from "#cluster";
 import { fillLogLink } from "#platform/config/log-link";
 import { browserAddressesOf } from "#platform/listener/browser-hosts";
 import { RESTATE_VERSION } from "#platform/version";
-import { createPartitionScanner } from "#runtime/partition/index";
+import { createPacedScanner, createPartitionScanner } from "#runtime/partition/index";
 import { findLimitScopes } from "#runtime/schema/limit-scopes";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { identityRateLimitsOf } from "../features/access.ts";
@@ -104,6 +104,10 @@ export async function openAdmin(
     caches: parts.caches,
     changes: host.clusterChanges,
     schedules: createPartitionScanner(host).schedules,
+    callInventory: {
+      scanner: createPacedScanner(host, "removed-deployments"),
+      scheduler: world.scheduler,
+    },
     streamService: parts.streams.service,
     introspection,
     discover,

@@ -67,6 +67,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1, memoryBytes
       // The factor for the memory bounds of each of these nodes.
       memoryScale: memoryScaleOf(memoryBytes / threadCount),
       cleanupIntervalMs: values.worker["cleanup-interval"],
+      scanBytesPerSecond: values.worker["background-scan-rate"],
     },
     snapshots: toSnapshots(values),
     backup: toBackup(values),

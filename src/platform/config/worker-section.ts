@@ -20,6 +20,13 @@ export const workerSection = z
         "How often a partition deletes results and journals after their retention. They may " +
           "stay this much longer.",
       ),
+    "background-scan-rate": byteSize({ min: 16 * 1024 })
+      .default(384 * 1024)
+      .describe(
+        "Bytes a second that a node reads for its background scans together, such as the " +
+          "comparison of replicas. A row counts up to 512 bytes more than its size. A larger " +
+          "store makes the scans take longer, and does not make the node busier.",
+      ),
     "num-timers-in-memory-limit": integer({ min: 1 })
       .default(100_000)
       .describe("Timers of a partition that are kept in memory."),

@@ -22,6 +22,7 @@ export {
   verifyImage,
 } from "./image/partition-image.ts";
 export { restorePartition } from "./image/restore-partition.ts";
+export { sliceDigest } from "./image/slice-digest.ts";
 export { instancePartitionKey, partitionRange, wholePartitionRange } from "./keys.ts";
 export { type ChangeNotePosition, ChangeNotes } from "./metadata/change-notes.ts";
 export { preparePartitionTables, wipePartition } from "./metadata/marker.ts";
@@ -35,6 +36,7 @@ export {
 } from "./reads/journal-runs.ts";
 export { AdaptivePageSize } from "./reads/large-rows.ts";
 export { isJournalRetained } from "./reads/payload-rows.ts";
+export { PacedReader, type ReadPace } from "./reads/paced-reader.ts";
 export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
 export type { ChangeFeedRows } from "./rows/change-rows.ts";
 export { encodeStatusWithJournal, journalEntriesInRow, rowHasJournal } from "./rows/ended-rows.ts";

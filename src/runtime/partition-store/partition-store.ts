@@ -1,6 +1,6 @@
 import type { InvocationId } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
-import type { PartitionRule, PartitionState } from "#core/state-machine/index";
+import type { DigestSlice, PartitionRule, PartitionState } from "#core/state-machine/index";
 import type { WriteBatch } from "#engine";
 import { CacheMissSignal, type MissingRows } from "./cache/miss.ts";
 import { tablePrefixes } from "./keys.ts";
@@ -340,6 +340,14 @@ export class PartitionStore implements PartitionState, RecordObservers {
   setRules(rules: readonly PartitionRule[]): void {
     this.#metadata.change({ rules });
     this.flow.onRulesChanged();
+  }
+
+  get digestSlice(): DigestSlice | undefined {
+    return this.#metadata.row.digestSlice;
+  }
+
+  setDigestSlice(digestSlice: DigestSlice): void {
+    this.#metadata.change({ digestSlice });
   }
 
   get cut(): BackupCutPosition | undefined {

@@ -61,6 +61,7 @@ import {
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
 import { AdaptivePageSize, readRangeInPages } from "./reads/large-rows.ts";
+import { PacedReader, type ReadPace } from "./reads/paced-reader.ts";
 import {
   readFirstJournalEntries,
   readPayloads,
@@ -136,6 +137,12 @@ export class PartitionTables {
     this.#reader = reader;
     this.#partitionId = partitionId;
     this.#contents = contents;
+  }
+
+  /** Returns the same tables for a scan in the background; see `PacedReader`. */
+  paced(pace: ReadPace): PartitionTables {
+    const reader = new PacedReader(this.#reader, pace);
+    return new PartitionTables(reader, this.#partitionId, this.#contents);
   }
 
   /** Reads any table that has a layout, in key order. It does not decrypt contents. */

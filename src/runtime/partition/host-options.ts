@@ -21,6 +21,8 @@ export interface PartitionHostOptions
   readonly logger: Logger;
   readonly invoker: NodeInvoker;
   readonly cleanupIntervalMs: number;
+  /** The pace of the loops that read whole tables, which they share. */
+  readonly scanBytesPerSecond: number;
   schema(): SchemaView;
   /** Key ranges of partitions, which never change. */
   readonly table: PartitionTable;
@@ -32,6 +34,8 @@ export interface PartitionHostOptions
   readonly acceptMs?: number;
   /** Interval at which leaders compare replicas; 0 means only on request. Default ten minutes. */
   readonly digestIntervalMs?: number;
+  /** Bytes of a partition that its replicas compare at one log index. Default 8 MiB. */
+  readonly digestSliceBytes?: number;
   /** Bytes of log payload, over all partitions, that trigger compaction. Default 256 MiB. */
   readonly compactionBytes?: number;
   /** Bytes of a journal above which it is replayed in pieces of this size. Default 1 MiB. */

@@ -90,5 +90,5 @@ export { ProgressFollower, type ProgressUpdate } from "./progress/progress-follo
 export { outsideRestrictionsError, restrictClient } from "./restricted-client.ts";
 export type { PartitionPeers } from "./routing/partition-router.ts";
 export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
-export { createPartitionScanner } from "./scanner.ts";
+export { createPacedScanner, createPartitionScanner, pacedSchedules } from "./scanner.ts";
 export type { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";

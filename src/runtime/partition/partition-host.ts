@@ -57,11 +57,13 @@ import { RetainedCounter } from "./retained-counter.ts";
 import { partitionOfId } from "./routing/partition-of-id.ts";
 import { PartitionRouter } from "./routing/partition-router.ts";
 import { requireFormatForRequest, traitsOfRequest } from "./rpc/request-kinds.ts";
+import { ScanBudget, type ScanProblem } from "./scan-budget.ts";
 import { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";
 import { IndexWatchService } from "./sql-index-feed/watch-service.ts";
 
 const ACCEPT_MS = 2_000;
 const DIGEST_INTERVAL_MS = 10 * 60_000;
+const DIGEST_SLICE_BYTES = 8 * 1024 * 1024;
 /** Delay before retrying the replacement of a replica. */
 const REBUILD_RETRY_MS = 5_000;
 /** Number of random bytes in the id that deduplicates a request. */
@@ -115,7 +117,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   /** Records that the leaders of this node have proposed and not applied yet. */
   readonly backlog: LogBacklog;
   readonly rules = new PartitionRuleCache();
-  readonly #busyShare = () => this.#options.peers.load?.().own ?? 0;
+  readonly scans: ScanBudget;
   #isClosed = false;
 
   constructor(options: PartitionHostOptions) {
@@ -134,8 +136,9 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       onFatal,
     });
     this.backlog = new LogBacklog(clock, () => this.#processors.values());
-    this.#digester = new Digester({ ...options, busyShare: this.#busyShare });
-    this.#retained = new RetainedCounter(options);
+    this.scans = new ScanBudget(options);
+    this.#digester = new Digester({ ...options, scans: this.scans, format: () => this.#format() });
+    this.#retained = new RetainedCounter({ ...options, scans: this.scans });
     this.#compaction = new LogCompaction({
       ...options,
       flushes: this.#flushes,
@@ -292,6 +295,17 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   scheduleProblems(): readonly (readonly [name: string, trouble: ScheduleProblem])[] {
     const processors = [...this.#processors.values()];
     return processors.flatMap(({ leader }) => [...(leader?.scheduleProblems ?? [])]);
+  }
+
+  /** Returns the background scans whose latest round has not finished. */
+  scanProblems(): readonly ScanProblem[] {
+    const problems = [...this.scans.problems];
+    for (const [partition, { leader, store }] of this.#processors) {
+      const reason = leader?.statistics().comparisonProblem;
+      if (reason !== undefined) problems.push({ scan: "replicas", partition, reason });
+      problems.push(...this.#retained.problemsOf(store));
+    }
+    return problems;
   }
 
   /** Number of rows that wait to be flushed. */
@@ -454,6 +468,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
     this.clusterChanges.close();
     this.#router.close();
     for (const processor of this.#processors.values()) processor.close();
+    this.scans.close();
     await this.#compaction.close();
     await this.#digester.close();
     await this.#retained.close();
@@ -540,7 +555,8 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       ...this.#options,
       nodeId: peers.nodeId,
       digestIntervalMs: this.#options.digestIntervalMs ?? DIGEST_INTERVAL_MS,
-      busyShare: this.#busyShare,
+      digestSliceBytes: this.#options.digestSliceBytes ?? DIGEST_SLICE_BYTES,
+      scans: this.scans,
       metrics: this.#metrics,
       changes: this.#changes,
       ...createSharedLeaderBudgets(this.#options),

@@ -11,6 +11,7 @@ import {
   type Command,
   type CommandOf,
   type CountedEnd,
+  type DigestSlice,
   type Effect,
   type LogRecord,
 } from "#core/state-machine/index";
@@ -23,7 +24,7 @@ import type { LogTap } from "./backup/log-tap.ts";
 import type { WaitingCaller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
 import { DigestHistory } from "./digest/digest-history.ts";
-import type { Digester } from "./digest/digester.ts";
+import type { Digester, ReplicaDigest } from "./digest/digester.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 import { CarriedAttempts } from "./leadership/carried-attempts.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
@@ -110,7 +111,7 @@ const NO_RECORDS: readonly Decoded[] = [];
 export class PartitionProcessor implements StateMachine {
   readonly #options: ProcessorOptions;
   /** Digests of this replica's state at the log indexes where replicas are compared. */
-  readonly digests = new DigestHistory();
+  readonly digests = new DigestHistory<ReplicaDigest>();
   /** The attempts that have outlived a leadership of this replica. */
   readonly carried: CarriedAttempts;
   /** If set, receives every committed entry until this replica stops leading. */
@@ -441,7 +442,7 @@ export class PartitionProcessor implements StateMachine {
       if (decoded.proposed?.onApplied !== undefined) this.#applied.push(decoded.proposed.onApplied);
       decoded.proposed = undefined;
       if (record.command.kind !== "check-digest") continue;
-      const taken = this.#takeDigest(index, record.timeMs);
+      const taken = this.#takeDigest(index, record.timeMs, record.command.slice);
       if (taken !== undefined) {
         return taken.then(() => this.#applyFrom(records, { from: i + 1, loads: 0, end }));
       }
@@ -485,11 +486,12 @@ export class PartitionProcessor implements StateMachine {
    * Starts computing the digest of the state just after a record. No further record is applied
    * until that state is flushed and the engine has taken a snapshot of it.
    */
-  #takeDigest(index: number, timeMs: number): Promise<unknown> | undefined {
+  #takeDigest(index: number, timeMs: number, slice?: DigestSlice): Promise<unknown> | undefined {
     const { services, flushes, digester } = this.#options;
     const isOld = services.clock.nowMs() - timeMs > DIGEST_AGE_MAX_MS;
-    const written = isOld ? undefined : flushes.flush();
-    const digest = written?.then(() => digester.compute(this.partitionId));
+    // An empty slice only marks the end of a round.
+    const written = isOld || slice?.bytesMax === 0 ? undefined : flushes.flush();
+    const digest = written?.then(() => digester.compute(this.partitionId, slice));
     this.digests.note(index, digest ?? Promise.resolve(undefined));
     this.#dispatch();
     return written;

@@ -12,6 +12,7 @@ import {
   type PartitionTables,
   type StoredJournalRun,
 } from "#runtime/partition-store/index";
+import type { ReadPace } from "#runtime/partition-store/index";
 import { openAuditStore } from "./audit-store.ts";
 import type {
   InboxRow,
@@ -29,6 +30,7 @@ import { invocationRow } from "./invocation-row.ts";
 import { scanSlotHolders } from "./limit-usage/holder-queries.ts";
 import { scanLimitLevels, scanLimitWaits } from "./limit-usage/limit-queries.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
+import type { BackgroundScan } from "./scan-budget.ts";
 import { scanStreamHeads, scanStreamMessages } from "./scan-streams.ts";
 
 const PAGE_ROWS = 500;
@@ -58,6 +60,35 @@ export function createPartitionScanner(host: PartitionHost): PartitionScanner {
     limitHolders: () => scanSlotHolders(host),
     audit: () => pages(openAuditStore(host).lines(0)),
   };
+}
+
+/** Creates a scanner of all invocations, which reads at the node's pace for background scans. */
+export function createPacedScanner(host: PartitionHost, scan: BackgroundScan) {
+  const { scans } = host;
+  async function* invocations(): AsyncIterable<readonly InvocationRow[]> {
+    try {
+      await host.flush();
+      for (const partitionId of host.allPartitionIds) {
+        const tables = host.view(partitionId).tables.paced(scans.paceOf(scan));
+        for await (const page of pages(tables.invocations(), failureBytesOf)) {
+          // The leader, which knows the attempts, may have changed since the last page.
+          const { attempts } = host.view(partitionId);
+          yield await withAttempts(page, { partitionId, attempts });
+        }
+      }
+      scans.noteRound(scan);
+    } catch (error) {
+      scans.noteFailure(scan, error);
+      throw error;
+    }
+  }
+  return { invocations };
+}
+
+/** Like the `schedules` of a scanner, but a read of a whole table keeps the given pace. */
+export function pacedSchedules(host: PartitionHost, pace: ReadPace): PartitionScanner["schedules"] {
+  return (filter) =>
+    pages(scheduleRows(host, filter, pace), (row) => row.definition.call.payload.length);
 }
 
 /**
@@ -220,6 +251,7 @@ const EVENT_TYPES: Readonly<Record<JournalEvent["kind"], JournalEventRow["eventT
 async function* scheduleRows(
   host: PartitionHost,
   { name, set, after }: ScheduleFilter,
+  pace?: ReadPace,
 ): AsyncIterable<ScheduleStatus> {
   if (name !== undefined) {
     const status = await readSchedule(host, scheduleIdOf(name));
@@ -240,7 +272,7 @@ async function* scheduleRows(
       }
       continue;
     }
-    for await (const status of tables.schedules(from)) {
+    for await (const status of (pace ? tables.paced(pace) : tables).schedules(from)) {
       if (set === undefined || status.definition.set === set) yield status;
     }
   }

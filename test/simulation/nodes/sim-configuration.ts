@@ -45,6 +45,10 @@ export function configurationOf(node: ConfiguredNode): StetConfiguration {
       defaultReplication: { nodeCopies: settings.nodeCopies, zoneCopies: 1 },
     },
     ingress: { ...common.ingress, requiresToken: settings.requiresToken === true },
+    worker: {
+      ...common.worker,
+      scanBytesPerSecond: settings.scanBytesPerSecond ?? common.worker.scanBytesPerSecond,
+    },
     tls: { ...common.tls, accessFolder: accessFolder() },
     raft: {
       ...common.raft,

@@ -60,6 +60,8 @@ export interface ServerSettings {
   readonly compactionBytes: number;
   readonly journalPieceBytes?: number;
   readonly digestIntervalMs: number;
+  /** The setting `worker.background-scan-rate`. */
+  readonly scanBytesPerSecond?: number;
   readonly groupLimits: NonNullable<ClusterOptions["groupLimits"]>;
   readonly timing: NonNullable<ClusterOptions["timing"]>;
   readonly concurrentAttemptsMax: number;
@@ -319,6 +321,8 @@ export class SimServer {
           ...(compactionBytes < 2 ** 20 && { journalPieceBytes: 100 }),
           ...(journalPieceBytes !== undefined && { journalPieceBytes }),
           digestIntervalMs,
+          // A simulated partition is small, and should still have several slices.
+          digestSliceBytes: 64 * 1024,
           // Where log segments are smallest, a queue has memory for one message at a time.
           outbox: settings.segmentBytes <= 16 * 1024 ? { bytesMax: 1, reservedBytes: 512 } : {},
           onDigestReport: (report) => onDigestReport(this, report),

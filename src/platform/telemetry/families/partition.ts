@@ -91,6 +91,17 @@ function leaderFamilies(registry: MetricRegistry) {
       "stet_timers_loaded",
       "Timers in memory: the earliest ones of the partitions led here.",
     ),
+    scanAge: registry.readGauge(
+      "stet_background_scan_age_seconds",
+      "Time since a background scan last finished a round on this node. Missing until the first.",
+      ["scan"],
+    ),
+    replicasEqualAge: registry.readGauge(
+      "stet_replicas_equal_age_seconds",
+      "Time since all replicas were last found equal, in the partitions led here. Missing until " +
+        "the first such round, and for a partition with one replica.",
+      ["partition"],
+    ),
     retainedInvocations: registry.readGauge(
       "stet_retained_invocations",
       "Invocations that have ended and are kept with their results, in the partitions led here. " +

@@ -14,8 +14,8 @@ import {
   uint,
 } from "#base/wire-codec";
 import { fieldWithDefault } from "#core/records/model-codec";
-import { ruleCodec, rulesCodec } from "#core/records/row-codec";
-import type { PartitionRule } from "#core/state-machine/index";
+import { digestSliceCodec, ruleCodec, rulesCodec } from "#core/records/row-codec";
+import type { DigestSlice, PartitionRule } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 
 /**
@@ -63,6 +63,8 @@ export interface PartitionMetadata extends StoredFormat {
    * made no backup.
    */
   readonly cut?: BackupCutPosition | undefined;
+  /** The slice that the replicas have compared last. */
+  readonly digestSlice?: DigestSlice | undefined;
 }
 
 const format = {
@@ -82,6 +84,7 @@ export const partitionMetadataCodec = message<PartitionMetadata>({
   schedulesCalledUpToMs: optional(8, uint),
   cut: optional(9, message<BackupCutPosition>({ number: field(1, uint), index: field(2, uint) })),
   purgedUpToMs: optional(10, uint),
+  digestSlice: optional(11, digestSliceCodec),
   ...format,
 });
 

@@ -7,7 +7,7 @@ import { isPauseByPolicy, PolicyPauses } from "./policy-pauses.ts";
 
 type Kind = InvocationStatus["kind"] | undefined;
 
-/** The number of rows that a count reads before it yields to other work. */
+/** The number of rows that a count reads at a time. */
 const PAGE_ROWS = 1_024;
 
 /**
@@ -55,12 +55,10 @@ export class InvocationStatusCounter {
 /**
  * Counts a partition's retained invocations by their expiry rows, which are much smaller than their
  * status rows.
- * @param pause called after each thousand rows, so that live work is not held up
  */
 export async function countRetainedInvocations(
   reader: KeyValueReader,
   partitionId: number,
-  pause: () => Promise<void>,
 ): Promise<number> {
   let start = tablePrefix(partitionId, TABLES.expiry);
   const end = prefixEnd(start);
@@ -70,7 +68,6 @@ export async function countRetainedInvocations(
     const last = rows.at(-1);
     if (last === undefined || rows.length < PAGE_ROWS) return count;
     start = keyAfter(last.key);
-    await pause();
   }
 }
 
@@ -82,11 +79,10 @@ export async function countRetainedInvocations(
 export async function countPausedInvocations(
   reader: KeyValueReader,
   partitionId: number,
-  pause: () => Promise<void>,
 ): Promise<{ readonly count: number; readonly byPolicy: PolicyPauses }> {
   const tables = new PartitionTables(reader, partitionId);
   const byPolicy = new PolicyPauses();
-  let [count, rows] = [0, 0];
+  let count = 0;
   // An invocation can be paused several times, and its last pause counts.
   let last: { readonly id: InvocationId; readonly isByPolicy: boolean } | undefined;
   const countLast = async (): Promise<void> => {
@@ -95,7 +91,6 @@ export async function countPausedInvocations(
     if (last.isByPolicy) byPolicy.add(last.id);
   };
   for await (const [id, stored] of tables.events()) {
-    if (++rows % PAGE_ROWS === 0) await pause();
     if (stored.event.kind !== "paused") continue;
     if (id !== last?.id) await countLast();
     last = { id, isByPolicy: isPauseByPolicy(stored) };

@@ -3,15 +3,15 @@ const KEPT_MAX = 4;
 /** Most comparisons that may wait for an index that this replica has not reached. */
 const WAITING_MAX = 8;
 
-interface Waiting {
+interface Waiting<Digest> {
   readonly index: number;
-  readonly resolve: (digest: Promise<string | undefined> | string | undefined) => void;
+  readonly resolve: (digest: Promise<Digest | undefined> | Digest | undefined) => void;
 }
 
 /** The digests of one replica's states, by log index. */
-export class DigestHistory {
-  readonly #digests = new Map<number, Promise<string | undefined>>();
-  #waiting: Waiting[] = [];
+export class DigestHistory<Digest> {
+  readonly #digests = new Map<number, Promise<Digest | undefined>>();
+  #waiting: Waiting<Digest>[] = [];
   #passedIndex = 0;
 
   /**
@@ -20,7 +20,7 @@ export class DigestHistory {
    * @param digest may still be pending; never rejects, and gives undefined if the digest was
    *   skipped or failed
    */
-  note(index: number, digest: Promise<string | undefined>): void {
+  note(index: number, digest: Promise<Digest | undefined>): void {
     this.#passedIndex = index;
     this.#digests.set(index, digest);
     for (const old of this.#digests.keys()) {
@@ -36,7 +36,7 @@ export class DigestHistory {
    * Resolves with the digest at an index once this replica reaches it, or with undefined if there
    * is no digest.
    */
-  find(index: number): Promise<string | undefined> {
+  find(index: number): Promise<Digest | undefined> {
     if (index <= this.#passedIndex) return Promise.resolve(this.#find(index));
     return new Promise((resolve) => {
       this.#waiting.push({ index, resolve });
@@ -51,7 +51,7 @@ export class DigestHistory {
     this.#passedIndex = Number.POSITIVE_INFINITY;
   }
 
-  #find(index: number): Promise<string | undefined> | undefined {
+  #find(index: number): Promise<Digest | undefined> | undefined {
     return this.#digests.get(index);
   }
 }

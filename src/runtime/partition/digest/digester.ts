@@ -1,31 +1,43 @@
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { KeyValueEngine } from "#engine";
-import { partitionDigest } from "#runtime/partition-store/index";
+import { formatAllows } from "#core/records/formats";
+import type { DigestSlice } from "#core/state-machine/index";
+import type { KeyValueEngine, KeyValueReader } from "#engine";
+import { partitionDigest, sliceDigest } from "#runtime/partition-store/index";
+import type { ScanBudget } from "../scan-budget.ts";
 
 export interface DigesterOptions {
   readonly engine: KeyValueEngine;
   readonly scheduler: Scheduler;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Returns the load of this node, from 0 to 1. */
-  busyShare(): number;
+  readonly scans: Pick<ScanBudget, "charge">;
+  format(): number;
 }
 
-/** Pause after every few hundred rows, so computing a digest uses about a tenth of a core. */
-const PAUSE_MS = 20;
-/**
- * A node that is busier than `share` pauses for longer, so that its calls go first. It does so at
- * most `countMax` times in `periodMs`, since the leaders wait only for a limited time.
- */
-const BUSY = { share: 0.5, pauseMs: 250, countMax: 480, periodMs: 900_000 };
+/** What a replica has computed at one log index. */
+export interface ReplicaDigest {
+  readonly digest: string;
+  /** The time that the replica's node needs before it reads more. */
+  readonly restMs: number;
+  /** Where the next slice begins. Only the local replica says it, and not after the last row. */
+  readonly next?: Uint8Array | undefined;
+}
 
-/** Computes digests of the partitions of a node, one at a time, in the background. */
+/** The pause after each step of a digest, which takes a few milliseconds. */
+const PAUSE_MS = { background: 20, requested: 2 };
+/** An operator's request counts for this long. */
+const HURRY_MS = 900_000;
+
+/**
+ * Computes digests of the partitions of a node, one at a time. It reads without waiting for the
+ * node's budget, so that it holds the engine's snapshot only briefly. The leader rests afterwards.
+ */
 export class Digester {
   readonly #options: DigesterOptions;
   #last: Promise<unknown> = Promise.resolve();
-  #period = { endMs: 0, longPauses: 0 };
+  #hurriedUntilMs = Number.NEGATIVE_INFINITY;
   readonly #closing = new AbortController();
 
   constructor(options: DigesterOptions) {
@@ -33,16 +45,18 @@ export class Digester {
   }
 
   /**
-   * Computes the digest of a partition as the engine holds it at the time of the call. Never
-   * rejects: resolves with undefined if it fails or the node stops.
+   * Computes the digest of a slice, or else of the whole partition, as the engine holds it at the
+   * time of the call. Never rejects: resolves with undefined if it fails or the node stops.
    */
-  compute(partitionId: number): Promise<string | undefined> {
+  compute(partitionId: number, slice?: DigestSlice): Promise<ReplicaDigest | undefined> {
     const { signal } = this.#closing;
     if (signal.aborted) return Promise.resolve(undefined);
     const { engine, logger } = this.#options;
     const snapshot = engine.snapshot();
     const computed = this.#last
-      .then(() => partitionDigest(snapshot, partitionId, () => this.#pause()))
+      .then(() =>
+        slice ? this.#ofSlice(snapshot, partitionId, slice) : this.#ofWhole(snapshot, partitionId),
+      )
       .catch((error: unknown) => {
         if (!signal.aborted) {
           logger.warn("Could not compute a partition digest", { partition: partitionId, error });
@@ -54,10 +68,9 @@ export class Digester {
     return computed;
   }
 
-  /** Takes no long pauses for one period, since an operator is waiting for the digests. */
+  /** Takes only short pauses for a while, since an operator is waiting for digests. */
   hurry(): void {
-    const endMs = this.#options.clock.monotonicMs() + BUSY.periodMs;
-    this.#period = { endMs, longPauses: BUSY.countMax };
+    this.#hurriedUntilMs = this.#options.clock.monotonicMs() + HURRY_MS;
   }
 
   /** Aborts the running computation, and resolves when the engine is no longer being read. */
@@ -66,12 +79,32 @@ export class Digester {
     await this.#last;
   }
 
-  async #pause(): Promise<void> {
-    const { scheduler, clock, busyShare } = this.#options;
-    const nowMs = clock.monotonicMs();
-    if (nowMs >= this.#period.endMs) this.#period = { endMs: nowMs + BUSY.periodMs, longPauses: 0 };
-    const isLong = busyShare() > BUSY.share && this.#period.longPauses++ < BUSY.countMax;
-    await sleep(scheduler, isLong ? BUSY.pauseMs : PAUSE_MS, this.#closing.signal);
-    this.#closing.signal.throwIfAborted();
+  get #isHurried(): boolean {
+    return this.#options.clock.monotonicMs() < this.#hurriedUntilMs;
+  }
+
+  async #ofSlice(reader: KeyValueReader, partitionId: number, slice: DigestSlice) {
+    const pause = () => this.#pause(this.#isHurried);
+    const { digest, next, bytes } = await sliceDigest(reader, partitionId, slice, pause);
+    return { digest, next, restMs: this.#options.scans.charge("replicas", bytes) };
+  }
+
+  async #ofWhole(reader: KeyValueReader, partitionId: number): Promise<ReplicaDigest> {
+    const { scans, format } = this.#options;
+    // Once leaders compare in slices, only an operator has a whole partition read.
+    const isRequested = this.#isHurried || formatAllows(format(), "digest-slices");
+    let readBytes = 0;
+    const digest = await partitionDigest(reader, partitionId, (bytes) => {
+      readBytes = bytes;
+      return this.#pause(isRequested || this.#isHurried);
+    });
+    return { digest, restMs: isRequested ? 0 : scans.charge("replicas", readBytes) };
+  }
+
+  async #pause(isRequested: boolean): Promise<void> {
+    const { signal } = this.#closing;
+    const pauseMs = isRequested ? PAUSE_MS.requested : PAUSE_MS.background;
+    await sleep(this.#options.scheduler, pauseMs, signal);
+    signal.throwIfAborted();
   }
 }

@@ -10,10 +10,12 @@ import type { Encryption } from "#security/encryption/index";
 import type { InvocationNotifier } from "../changed-ids/invocation-notifier.ts";
 import type { PartitionReply } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
+import type { ReplicaDigest } from "../digest/digester.ts";
 import type { InspectorClient } from "../inspection/inspectors.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
 import type { PartitionPeers } from "../routing/partition-router.ts";
+import type { ScanBudget } from "../scan-budget.ts";
 import type { BackgroundThrottle } from "./background-pace.ts";
 import type { BusyHandlers } from "./busy-handlers.ts";
 import type { PartitionRuleCache } from "./known-rules.ts";
@@ -48,8 +50,9 @@ export interface LeaderServices {
   readonly nodeId: number;
   /** Interval at which replicas are compared; 0 means only on request. */
   readonly digestIntervalMs: number;
-  /** Returns the load of this node, from 0 to 1. */
-  busyShare(): number;
+  readonly digestSliceBytes: number;
+  /** Paces the tasks that read a whole table again and again. */
+  readonly scans: ScanBudget;
   /**
    * While the cluster is paused, returns the resumed services, which alone may run. Otherwise
    * returns undefined.
@@ -76,7 +79,7 @@ export interface LeaderServices {
   digestOf(
     node: number,
     state: { readonly partitionId: number; readonly index: number },
-  ): Promise<string | undefined>;
+  ): Promise<ReplicaDigest | undefined>;
   /** Called when a local replica learns of a leadership change. */
   onLeadership(partitionId: number): void;
   /** Called when a local replica has diverged and must be replaced. */

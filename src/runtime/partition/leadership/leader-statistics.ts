@@ -30,4 +30,8 @@ export interface LeaderStatistics {
   readonly paused: number | undefined;
   /** This many of them were paused after a failure, and not by an operator. */
   readonly pausedByPolicy: number | undefined;
+  /** The time at which all replicas were last found equal; undefined if they never were. */
+  readonly equalAtMs?: number | undefined;
+  /** Says why the comparison of the replicas cannot go on. */
+  readonly comparisonProblem?: string | undefined;
 }

@@ -217,6 +217,8 @@ export class PartitionLeader implements InvokerHost {
       retained: this.#options.store.invocations.retained.value,
       paused: this.#options.store.invocations.paused.value,
       pausedByPolicy: this.#options.store.invocations.journals.policyPauses.value,
+      equalAtMs: this.#digestCheck.equalAtMs,
+      comparisonProblem: this.#digestCheck.problem,
     };
   }
 

@@ -5,6 +5,7 @@ import type {
   LimitRuleUsage,
   LimitRuleUsageHistory,
 } from "#core/api-types/limit-usage";
+import type { ReadPace } from "#runtime/partition-store/index";
 import { type Inspector, queryInspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import { type LimitUsagePage, readLimitLevelUsage } from "./level-use.ts";
@@ -60,7 +61,9 @@ export class LimitUsageMonitor {
   constructor(host: PartitionHost, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
-    this.#sampler = new PacedSampler(clock, PACE, (nowMs) => this.#sample(nowMs));
+    this.#sampler = new PacedSampler(clock, PACE, (nowMs) =>
+      host.scans.round("limit-usage", (pace) => this.#sample(nowMs, pace)),
+    );
   }
 
   /** Takes a sample if one is due. */
@@ -68,7 +71,7 @@ export class LimitUsageMonitor {
     return this.#sampler.sampleIfDue();
   }
 
-  async #sample(nowMs: number): Promise<void> {
+  async #sample(nowMs: number, pace: ReadPace): Promise<void> {
     const step = Math.floor(nowMs / LIMIT_HISTORY_STEP_MS);
     const samples = new Map<number, readonly Sample[]>();
     const all = new RuleUsageAggregator(0);
@@ -76,7 +79,7 @@ export class LimitUsageMonitor {
     const spent: string[] = [];
     let unnamed = 0;
     for (const partitionId of coordinatorPartitions(this.#host)) {
-      const coordinator = findLocalCoordinator(this.#host, partitionId);
+      const coordinator = findLocalCoordinator(this.#host, partitionId, pace);
       if (coordinator === undefined) continue;
       const own = new RuleUsageAggregator(0);
       for (let after: string | null = ""; after !== null; ) {

@@ -1,4 +1,5 @@
 import type { Clock } from "#base/clock";
+import type { ReadPace } from "#runtime/partition-store/index";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CoordinatorReader } from "./level-use.ts";
 
@@ -51,16 +52,17 @@ export class PacedSampler {
   }
 }
 
-/** Returns read access to a partition, or undefined unless this node leads it. */
+/** Returns paced read access to a partition, or undefined unless this node leads it. */
 export function findLocalCoordinator(
   host: PartitionHost,
   partitionId: number,
+  pace: ReadPace,
 ): (CoordinatorReader & { readonly store: object }) | undefined {
   const { store, tables } = host.view(partitionId);
   if (store === undefined) return undefined;
   return {
     store,
     read: async (query) => store.read(query),
-    tables: () => host.flush().then(() => tables),
+    tables: () => host.flush().then(() => tables.paced(pace)),
   };
 }

@@ -3,6 +3,7 @@
  */
 import type { Clock } from "#base/clock";
 import { plural } from "#base/plural";
+import type { ReadPace } from "#runtime/partition-store/index";
 import { type Inspector, queryInspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CallStatus } from "./call-status.ts";
@@ -40,7 +41,9 @@ export class StallMonitor {
   constructor(host: PartitionHost, clock: Clock, hasGroups: () => boolean) {
     this.#host = host;
     this.#hasGroups = hasGroups;
-    this.#sampler = new PacedSampler(clock, PACE, (nowMs) => this.#search(nowMs));
+    this.#sampler = new PacedSampler(clock, PACE, (nowMs) =>
+      host.scans.round("stalls", (pace) => this.#search(nowMs, pace)),
+    );
   }
 
   /** Searches if a round is due. */
@@ -87,11 +90,11 @@ export class StallMonitor {
     return answers.flatMap((answer) => (answer.status === "rejected" ? [] : answer.value));
   }
 
-  async #search(nowMs: number): Promise<void> {
+  async #search(nowMs: number, pace: ReadPace): Promise<void> {
     const searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
     const hasGroups = this.#hasGroups();
     for (const partitionId of this.#host.partitionIds) {
-      const coordinator = findLocalCoordinator(this.#host, partitionId);
+      const coordinator = findLocalCoordinator(this.#host, partitionId, pace);
       if (coordinator === undefined) continue;
       const known = this.#searches.get(partitionId);
       const isKnown = known?.store === coordinator.store;

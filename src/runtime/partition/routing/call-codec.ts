@@ -96,6 +96,8 @@ export interface DigestReply {
    * correct.
    */
   readonly build: string | undefined;
+  /** The time that the replica's node needs before it reads more. Version 0.6.0 gives none. */
+  readonly restMs: number | undefined;
 }
 
 const deploymentChoiceCodec: Codec<DeploymentChoice> = union<DeploymentChoice>({
@@ -237,6 +239,7 @@ export const digestRequestCodec: Codec<DigestRequest> = message<DigestRequest>({
 export const digestReplyCodec: Codec<DigestReply> = message<DigestReply>({
   digest: optional(1, string),
   build: optional(2, string),
+  restMs: optional(3, uint),
 });
 
 // --- responses of leaders -----------------------------------------------------------------------

@@ -8,6 +8,7 @@ import type { ContentDecryptor, PartitionTables } from "#runtime/partition-store
 import type { AdmissionControl } from "../admission.ts";
 import type { WaitingCaller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
+import type { ReplicaDigest } from "../digest/digester.ts";
 import type { LeaderTimeoutOption } from "../inspection/inspectors.ts";
 import type {
   LeaderQuery,
@@ -83,7 +84,7 @@ export interface PartitionRouterOptions extends Pick<LocalBucketsOptions, "table
   holdAnswer(bytes: number): () => void;
 }
 
-/** Timeout for a replica to compute the digest of a large partition. */
+/** Timeout of one request for a digest. `DigestCheck` asks again if the partition is large. */
 const DIGEST_TIMEOUT_MS = 15 * 60_000;
 const QUARANTINE_TIMEOUT_MS = 10_000;
 
@@ -228,7 +229,7 @@ export class PartitionRouter {
   }
 
   /** Digest of a replica at an index; undefined if it has none, or cannot be reached. */
-  async digestOf(node: number, state: DigestRequest): Promise<string | undefined> {
+  async digestOf(node: number, state: DigestRequest): Promise<ReplicaDigest | undefined> {
     const { peers, processor } = this.#options;
     if (node === peers.nodeId) return processor(state.partitionId)?.digests.find(state.index);
     const target = { nodeId: node, service: PARTITION_SERVICES.digest };
@@ -236,10 +237,10 @@ export class PartitionRouter {
       const answer = await peers.calls.call(target, encode(digestRequestCodec, state), {
         timeoutMs: DIGEST_TIMEOUT_MS,
       });
-      const { digest, build } = decode(digestReplyCodec, answer);
+      const { digest, build, restMs = 0 } = decode(digestReplyCodec, answer);
       // Ignore the digest of a replica that runs another version: during an upgrade, its rows may
       // have a new field without being corrupt.
-      return build === peers.build ? digest : undefined;
+      return build === peers.build && digest !== undefined ? { digest, restMs } : undefined;
     } catch {
       // A replica that does not respond is left out of the digest comparison.
       return undefined;

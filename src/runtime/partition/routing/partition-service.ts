@@ -165,8 +165,12 @@ export class PartitionRpcService {
 
   async #digest(payload: Uint8Array): Promise<Uint8Array> {
     const { partitionId, index } = decode(digestRequestCodec, payload);
-    const digest = await this.#options.processor(partitionId)?.digests.find(index);
-    return encode(digestReplyCodec, { digest, build: this.#options.build() });
+    const own = await this.#options.processor(partitionId)?.digests.find(index);
+    return encode(digestReplyCodec, {
+      digest: own?.digest,
+      restMs: own?.restMs,
+      build: this.#options.build(),
+    });
   }
 
   async #quarantine(payload: Uint8Array): Promise<Uint8Array> {

@@ -497,7 +497,9 @@ const commands: Cases<Command> = {
     leases: optional(ids),
   },
   "tend-objects": { step: tendStep },
-  "check-digest": {},
+  "check-digest": {
+    slice: optional(fc.record({ from: payload, bytesMax: uint, equalAtMs: optional(uint) })),
+  },
   "import-rows": { rows: fc.subarray([...EVERY_ROW]), requestId: optional(requestId) },
   "write-streams": { ...streamBatch, requestId: optional(requestId) },
   "mark-cut": { cut: uint },

@@ -1,70 +1,163 @@
+// Method: one leader's rounds under virtual time, over replicas that are scripted.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
+import type { DigestSlice } from "#core/state-machine/index";
+import type { ReplicaDigest } from "#runtime/partition/digest/digester";
 import { DigestCheck, type DigestCheckOptions } from "#runtime/partition/leadership/digest-check";
+import { SimWorld } from "../../../simulation/sim-world.ts";
 
-function createCheck(options: Partial<DigestCheckOptions>, drawn = 0): DigestCheck {
-  return new DigestCheck({
-    scheduler: { after: () => expect.fail("no timer is needed") },
-    random: { nextBelow: () => drawn, nextBytes: (count) => new Uint8Array(count) },
-    nodeId: 1,
-    intervalMs: 1,
-    busyShare: () => 0,
-    appliedIndex: () => 1,
-    nodes: () => [1, 2],
-    propose: (onApplied) => {
-      onApplied();
-      return true;
-    },
-    digestOf: async () => "same",
-    onVerdict: () => undefined,
-    onError: (error) => expect.fail(`${error}`),
-    ...options,
-  });
-}
+const INTERVAL_MS = 1_000;
+/** The first comparison of a leader, with the lowest random number. */
+const FIRST_MS = 200;
+const SLICES = 3;
 
-/** Takes the load at the end of each interval; returns the intervals that end in a comparison. */
-async function comparisonsUnder(loads: readonly number[], drawn = 0): Promise<number[]> {
-  const compared: number[] = [];
-  const timers: (() => void)[] = [];
-  let interval = 0;
-  const options: Partial<DigestCheckOptions> = {
-    scheduler: {
-      after: (_, run) => {
-        timers.push(run);
-        return { cancel: () => undefined };
+/** A partition of three slices on two nodes. A position is the number of its slice. */
+class Replicas {
+  readonly world = new SimWorld(1);
+  /** The time and position of each record: `end` marks a round's end, and `all` has no slice. */
+  readonly records: string[] = [];
+  index = 0;
+  stored: DigestSlice | undefined;
+  peer: ReplicaDigest | undefined = { digest: "same", restMs: 50 };
+
+  lead(options: Partial<DigestCheckOptions> = {}): DigestCheck {
+    const check = new DigestCheck({
+      clock: { nowMs: () => this.world.nowMs },
+      scheduler: this.world,
+      random: { nextBelow: () => 0, nextBytes: (count) => new Uint8Array(count) },
+      nodeId: 1,
+      intervalMs: INTERVAL_MS,
+      sliceBytes: () => 100,
+      storedSlice: () => this.stored,
+      appliedIndex: () => this.index,
+      nodes: () => [1, 2],
+      propose: (slice, onApplied) => {
+        const name = slice?.bytesMax === 0 ? "end" : slice ? (slice.from[0] ?? 0) : "all";
+        this.records.push(`${this.world.nowMs}: ${name}`);
+        this.index++;
+        this.stored = slice ?? this.stored;
+        onApplied();
+        return true;
       },
-    },
-    busyShare: () => loads[interval] as number,
-    appliedIndex: () => interval,
-    onVerdict: (_, index) => void compared.push(index),
-  };
-  createCheck(options, drawn).start();
-  for (; interval < loads.length; interval++) {
-    timers.shift()?.();
-    await nextTurn();
+      digestOf: async (node) => (node === 1 ? this.#own() : this.peer),
+      onVerdict: () => undefined,
+      onError: (error) => expect.fail(`${error}`),
+      ...options,
+    });
+    check.start();
+    return check;
   }
-  return compared;
+
+  #own(): ReplicaDigest {
+    const next = this.stored && (this.stored.from[0] ?? 0) + 1;
+    const isLast = next === undefined || next === SLICES;
+    return { digest: "same", restMs: 10, next: isLast ? undefined : Uint8Array.of(next) };
+  }
 }
 
-test("replicas are compared in each interval in which their leader has time", async () => {
-  expect(await comparisonsUnder([0, 0.5, 0.6, 1, 0.1])).toEqual([0, 1, 4]);
+test("a round rests after each slice as long as the slowest replica asks", async () => {
+  const replicas = new Replicas();
+  const check = replicas.lead();
+
+  await replicas.world.runFor(FIRST_MS + 60);
+  expect(check.equalAtMs).toBeUndefined();
+  await replicas.world.runFor(60);
+
+  expect(replicas.records).toEqual(["200: 0", "250: 1", "300: 2", "300: end"]);
+  expect([check.equalAtMs, replicas.stored?.equalAtMs]).toEqual([300, 300]);
 });
 
-test("those of a leader that is always busy are compared in every sixth", async () => {
-  expect(await comparisonsUnder(new Array(12).fill(1))).toEqual([5, 11]);
+test("the verdict on a partition stands until it changes, also during the round", async () => {
+  const [quiet, changed] = [new Replicas(), new Replicas()];
+  const checks = [quiet.lead(), changed.lead()];
+  await changed.world.runFor(FIRST_MS + 10);
+  changed.index++;
+
+  for (const { world } of [quiet, changed]) await world.runFor(1_350 - world.nowMs);
+
+  expect([quiet.records.length, changed.records[4]]).toEqual([4, "1300: 0"]);
+  expect(checks.map(({ equalAtMs }) => equalAtMs)).toEqual([1_300, 300]);
 });
 
-test("of busy leaders that last for one interval, every sixth compares", async () => {
-  const leaders = Array.from({ length: 12 }, (_, drawn) => comparisonsUnder([1], drawn));
+test("the next leader continues a round, and knows when the last one ended", async () => {
+  const replicas = new Replicas();
+  const first = replicas.lead();
+  await replicas.world.runFor(FIRST_MS + 60);
+  first.close();
+  const second = replicas.lead();
+  await replicas.world.runFor(FIRST_MS + 60);
+  second.close();
 
-  expect((await Promise.all(leaders)).flat()).toHaveLength(2);
+  const third = replicas.lead();
+  await replicas.world.runFor(FIRST_MS);
+
+  expect(replicas.records.slice(2)).toEqual(["460: 1", "510: 2", "510: end", "720: 0"]);
+  expect(third.equalAtMs).toBe(510);
+});
+
+test.for([
+  [undefined, "no digest from N2"],
+  [{ digest: "other", restMs: 0 }, "the replicas on N1, N2 differ"],
+] as const)("a round stays at a slice that is not equal: %j", async ([peer, problem]) => {
+  const replicas = new Replicas();
+  const check = replicas.lead();
+  await replicas.world.runFor(FIRST_MS + 10);
+  const good = replicas.peer;
+  replicas.peer = peer;
+
+  await replicas.world.runFor(INTERVAL_MS + 100);
+  expect(replicas.records).toEqual(["200: 0", "250: 1", "1250: 1"]);
+  expect([check.problem, check.equalAtMs]).toEqual([problem, undefined]);
+
+  replicas.peer = good;
+  await replicas.world.runFor(INTERVAL_MS);
+  expect([check.problem, check.equalAtMs]).toEqual([undefined, 2_300]);
+});
+
+test("a log that takes no record is a problem, and a single replica is none", async () => {
+  const replicas = new Replicas();
+  let nodes = [1, 2];
+  const check = replicas.lead({ propose: () => false, nodes: () => nodes });
+  await replicas.world.runFor(FIRST_MS);
+  expect(check.problem).toBe("the log takes no record");
+
+  nodes = [1];
+  await replicas.world.runFor(INTERVAL_MS);
+
+  expect(check.problem).toBeUndefined();
+});
+
+test("before the upgrade is finished, a round has no slices, and rests for its size", async () => {
+  const replicas = new Replicas();
+  replicas.peer = { digest: "same", restMs: 5_000 };
+  replicas.lead({ sliceBytes: () => undefined });
+  await replicas.world.runFor(FIRST_MS);
+  replicas.index++;
+
+  await replicas.world.runFor(5_000);
+
+  expect(replicas.records).toEqual(["200: all", "5200: all"]);
+});
+
+test("a request that has timed out is repeated once the leader has read its own rows", async () => {
+  const own = Promise.withResolvers<ReplicaDigest>();
+  let peer: ReplicaDigest | undefined;
+  const digestOf = async (node: number) => (node === 1 ? own.promise : peer);
+  const check = new Replicas().lead({ digestOf });
+  const verdict = check.run();
+  await nextTurn();
+
+  peer = { digest: "same", restMs: 0 };
+  own.resolve(peer);
+
+  expect([await verdict, check.equalAtMs]).toEqual([{ kind: "equal", count: 2 }, 0]);
 });
 
 test.for([
   ["its record", { propose: () => true }],
   ["a replica", { digestOf: () => new Promise<never>(() => undefined) }],
 ] as const)("a comparison that waits for %s ends with the leadership", async ([, options]) => {
-  const check = createCheck(options);
+  const check = new Replicas().lead(options);
   const verdict = check.run();
   await nextTurn();
 

@@ -9,6 +9,8 @@ import {
 } from "#runtime/partition/limit-usage/limit-watch";
 import { stub } from "../../stub.ts";
 
+const UNPACED = { round: (_: string, read: (pace: unknown) => unknown) => read(async () => {}) };
+
 test("a scan lists the levels in memory once, however many pages it has", async () => {
   const rates = [{ unit: "calls", count: 100, periodMs: 60_000 }];
   const rules = [limitRule("a", { concurrency: 3 }), limitRule("a/*", { rates })];
@@ -51,6 +53,7 @@ test("a home keeps the history of its busiest rules only, and metrics have all",
     partitionOf: () => 0,
     view: () => ({ store: home.store, tables }),
     flush: async () => undefined,
+    scans: UNPACED,
     inspect: async ({ name }: { name: string }): Promise<Uint8Array> =>
       Buffer.from(JSON.stringify(await watch.inspectors[name]?.({ partitionId: 0 } as never, 0))),
   };
@@ -77,9 +80,15 @@ test("health names five levels that stay closed, with the closing call but not i
     return [`a/${1_000 + at}`, { ...EMPTY_METER, backOff }] as const;
   });
   const scan = (_: unknown, after: string) => meters.filter(([path]) => path > after);
-  const view = () => ({ store: home.store, tables: { scan } });
+  const view = () => ({ store: home.store, tables: { paced: () => ({ scan }) } });
   const watch = new LimitUsageMonitor(
-    stub({ rules: { known: rules }, partitionOf: () => 0, view, flush: async () => undefined }),
+    stub({
+      rules: { known: rules },
+      partitionOf: () => 0,
+      view,
+      flush: async () => undefined,
+      scans: UNPACED,
+    }),
     { nowMs: () => nowMs, monotonicMs: () => 0 },
   );
 

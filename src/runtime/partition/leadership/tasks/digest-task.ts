@@ -1,3 +1,4 @@
+import { formatAllows } from "#core/records/formats";
 import { DigestCheck } from "../digest-check.ts";
 import type { LeaderTaskContext } from "../leader-task.ts";
 
@@ -5,15 +6,18 @@ import type { LeaderTaskContext } from "../leader-task.ts";
 export function digestTask(context: LeaderTaskContext): DigestCheck {
   const { partitionId, store, services, onError } = context;
   return new DigestCheck({
+    clock: services.clock,
     scheduler: services.scheduler,
     random: services.random,
     nodeId: services.nodeId,
     intervalMs: services.digestIntervalMs,
     onError,
-    busyShare: () => services.busyShare(),
+    sliceBytes: () =>
+      formatAllows(services.format(), "digest-slices") ? services.digestSliceBytes : undefined,
+    storedSlice: () => store.digestSlice,
     appliedIndex: () => store.appliedIndex,
     nodes: () => services.replicaNodes(partitionId),
-    propose: (onApplied) => context.propose({ kind: "check-digest" }, onApplied),
+    propose: (slice, onApplied) => context.propose({ kind: "check-digest", slice }, onApplied),
     digestOf: (node, index) => services.digestOf(node, { partitionId, index }),
     onVerdict: (verdict, index) => services.onDigestVerdict(partitionId, verdict, index),
   });

@@ -89,12 +89,14 @@ export class LimitTimerTask implements LeaderTask {
   async #removeIdle(): Promise<void> {
     const { services, partitionId, apply } = this.#context;
     let idle: string[] = [];
-    for await (const [path, meter] of services.tables(partitionId).scan(LIMIT_METER_LAYOUT)) {
+    const tables = services.tables(partitionId).paced(services.scans.paceOf("idle-meters"));
+    for await (const [path, meter] of tables.scan(LIMIT_METER_LAYOUT)) {
       if (this.#isClosed) return;
       if (!isMeterIdle(meter, services.clock.nowMs()) || idle.push(path) < IDLE_MAX) continue;
       if (!(await apply({ kind: "wake-limits", idle }))) return;
       idle = [];
     }
     if (idle.length > 0) await apply({ kind: "wake-limits", idle });
+    services.scans.noteRound("idle-meters");
   }
 }

@@ -84,6 +84,7 @@ export class TicketRepairTask implements LeaderTask {
     const isOver = claims.isAtEnd && tickets.isAtEnd;
     this.#claims = isOver ? { after: undefined, isAtEnd: false } : claims;
     this.#tickets = isOver ? { after: undefined, isAtEnd: false } : tickets;
+    if (isOver) this.#context.services.scans.noteRound("ticket-repair");
     return isOver ? ROUND_PAUSE_MS : PAGE_PAUSE_MS;
   }
 
@@ -103,7 +104,8 @@ export class TicketRepairTask implements LeaderTask {
     const names: Name[] = [];
     if (cursor.isAtEnd) return names;
     let size = 0;
-    for await (const [name, row] of services.tables(partitionId).scan(layout, cursor.after)) {
+    const tables = services.tables(partitionId).paced(services.scans.paceOf("ticket-repair"));
+    for await (const [name, row] of tables.scan(layout, cursor.after)) {
       const count = countTickets(row);
       if (count > 0) names.push(name);
       cursor.after = name;

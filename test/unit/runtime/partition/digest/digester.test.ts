@@ -4,14 +4,22 @@ import { MemoryEngine, WriteBatch } from "#engine";
 import { Digester } from "#runtime/partition/digest/digester";
 import { sequenceKey, TABLES, tablePrefix } from "#runtime/partition-store/keys";
 
-const ROWS = 2_560;
+/** With its key and the fixed amount, a row counts 1 KiB, so there are ten steps of 256 rows. */
+const [ROWS, VALUE_BYTES] = [2_560, 501];
+const ALL_BYTES = ROWS * 1_024;
+const SLICE = { from: new Uint8Array(0), bytesMax: ALL_BYTES / 2, equalAtMs: undefined };
 const logger = { warn: (text: string) => expect.fail(text) } as unknown as Logger;
 
-/** Computes some digests one after the other, and sums up the pauses that they take. */
-async function digestUnder(busyShare: number, count = 1, isHurried = false) {
+test.for([
+  ["a slice", { slice: SLICE, format: 8 }, [100, ALL_BYTES / 2]],
+  ["a slice before an operator's turn", { slice: SLICE, format: 8, hurry: 1 }, [10, ALL_BYTES / 2]],
+  ["a whole partition before the upgrade", { format: 7 }, [200, ALL_BYTES]],
+  ["the same for an operator", { format: 7, hurry: 1 }, [20, 0]],
+  ["a whole partition after the upgrade", { format: 8 }, [20, 0]],
+] as const)("the pauses and the charged bytes of %s", async ([, given, expected]) => {
   const [engine, batch] = [new MemoryEngine(), new WriteBatch()];
   for (let row = 0; row < ROWS; row++) {
-    batch.put(sequenceKey(tablePrefix(1, TABLES.outbox), row), Uint8Array.of(row));
+    batch.put(sequenceKey(tablePrefix(1, TABLES.outbox), row), new Uint8Array(VALUE_BYTES));
   }
   await engine.write(batch);
   let pausedMs = 0;
@@ -20,34 +28,18 @@ async function digestUnder(busyShare: number, count = 1, isHurried = false) {
     queueMicrotask(run);
     return { cancel: () => undefined };
   };
-  const scheduler = { after };
   const digester = new Digester({
     engine,
-    scheduler,
+    scheduler: { after },
     clock: { nowMs: () => pausedMs, monotonicMs: () => pausedMs },
     logger,
-    busyShare: () => busyShare,
+    // This budget asks for a millisecond of rest for each byte.
+    scans: { charge: (_scan, bytes) => bytes },
+    format: () => given.format,
   });
-  if (isHurried) digester.hurry();
-  const digests = new Set<string | undefined>();
-  for (let i = 0; i < count; i++) digests.add(await digester.compute(1));
-  return { pausedMs, digests: [...digests] };
-}
+  if ("hurry" in given) digester.hurry();
 
-test("a digest leaves a busy node's time to its calls", async () => {
-  const [idle, busy] = [await digestUnder(0.3), await digestUnder(0.7)];
+  const computed = await digester.compute(1, "slice" in given ? given.slice : undefined);
 
-  expect(idle).toEqual({ pausedMs: 200, digests: [expect.stringMatching(/^[\da-f]{32}$/)] });
-  expect(busy).toEqual({ pausedMs: 2_500, digests: idle.digests });
-});
-
-test("a node that stays busy delays its digests by two minutes in fifteen at most", async () => {
-  const [idle, busy] = [await digestUnder(0, 60), await digestUnder(1, 60)];
-
-  expect(busy.pausedMs - idle.pausedMs).toBeGreaterThan(100_000);
-  expect(busy.pausedMs - idle.pausedMs).toBeLessThanOrEqual(120_000);
-});
-
-test("a digest that an operator waits for keeps its pace on a busy node", async () => {
-  expect(await digestUnder(1, 3, true)).toEqual(await digestUnder(0, 3));
+  expect([pausedMs, computed?.restMs]).toEqual(expected);
 });
