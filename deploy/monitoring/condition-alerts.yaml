@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: The replica is far behind its log: it could not take over soon"
           description: "Check the node's CPU and disk; a replica that has just come back catches up"
+      - alert: StetBackgroundScanStuck
+        expr: max by (cluster_name, node_name) (stet_condition{code="BACKGROUND_SCAN_STUCK"}) > 0
+        for: 1h
+        labels: { severity: notice }
+        annotations:
+          summary: "{{ $labels.node_name }}: A background scan, such as the comparison of replicas, cannot finish its round"
+          description: "Start the nodes that are down, and run one version on all of them; if replicas differ, keep the logs and report the bug"
       - alert: StetOverloaded
         expr: max by (cluster_name, node_name) (stet_condition{code="OVERLOADED"}) > 0
         for: 1m

@@ -10,9 +10,9 @@ import {
   instancePartitionKey,
   JournalScanPageSizes,
   type PartitionTables,
+  type ReadPace,
   type StoredJournalRun,
 } from "#runtime/partition-store/index";
-import type { ReadPace } from "#runtime/partition-store/index";
 import { openAuditStore } from "./audit-store.ts";
 import type {
   InboxRow,
