@@ -31,6 +31,7 @@ type Documents = ClusterSeedData["documents"];
 type Merge = (restored: Uint8Array, newest: Uint8Array) => Uint8Array;
 
 export const ENCRYPTION_KEYS_DOCUMENT = "schema/keys";
+const NEWLINE = 0x0a;
 
 const MERGES: Readonly<Record<string, Merge>> = {
   "schema/events": keepLatestWebhookSecrets,
@@ -81,8 +82,20 @@ export function hasOtherEncryptionKeys(stored: Documents, own: Documents): boole
  * created with the other keys and never changes.
  */
 export function keySetIdOf(documents: Documents): string | undefined {
-  const found = documents.find(({ name }) => name === ENCRYPTION_KEYS_DOCUMENT);
-  return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
+  return readableKeyFieldsOf(documents)?.publicKey;
+}
+
+interface ReadableKeyFields {
+  readonly publicKey: string;
+  readonly destroyed: readonly { readonly scope: string }[];
+}
+
+/** Returns the fields of the key document that are not encrypted, which are in its first line. */
+function readableKeyFieldsOf(documents: Documents): ReadableKeyFields | undefined {
+  const contents = documents.find(({ name }) => name === ENCRYPTION_KEYS_DOCUMENT)?.contents;
+  if (contents === undefined) return undefined;
+  const end = contents.indexOf(NEWLINE);
+  return decodeJson(end === -1 ? contents : contents.subarray(0, end));
 }
 
 /**
@@ -90,13 +103,8 @@ export function keySetIdOf(documents: Documents): string | undefined {
  * does not.
  */
 export function findScopesWithRevivedKeys(stored: Documents, own: Documents): string[] {
-  type KeyDocument = { readonly destroyed: readonly { readonly scope: string }[] };
-  const scopesOf = (documents: Documents) => {
-    const found = documents.find(({ name }) => name === ENCRYPTION_KEYS_DOCUMENT);
-    return new Set(
-      found && decodeJson<KeyDocument>(found.contents).destroyed.map(({ scope }) => scope),
-    );
-  };
+  const scopesOf = (documents: Documents) =>
+    new Set(readableKeyFieldsOf(documents)?.destroyed.map(({ scope }) => scope));
   return [...scopesOf(stored).difference(scopesOf(own))];
 }
 

@@ -210,6 +210,8 @@ const FIRST_FORMATS = {
    * limits, no scope counts as a limit of its name, and no value as the hash of another.
    */
   "tenant-calls": 8,
+  /** The key document has a packed form, which holds more destroyed and rotated keys. */
+  "packed-keys": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

@@ -18,17 +18,17 @@ import {
   activateKeys,
   completeDestructionReceipt,
   createKeyDocument,
-  decodeKeyDocument,
   destroyKey,
-  encodeKeyDocument,
   findDestructionReceipt,
   KEY_DOCUMENT_BYTES_MAX,
   KEY_DOCUMENT_NAME,
   type KeyDestructionReceipt,
   type KeyDocument,
   keyRingOf,
+  requireFormatFor,
   rotateKey,
 } from "./key-document.ts";
+import { decodeKeyDocument, encodeKeyDocument } from "./key-document-codec.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import type { MasterKey } from "./master-key.ts";
 import { keysUnknownError } from "./problems.ts";
@@ -276,6 +276,7 @@ export class ClusterKeys {
     const name = scope === undefined ? "" : checked(scope);
     return this.#document.change((stored) => {
       const keyDocument = rotateKey(active(stored), name);
+      requireFormatFor(keyDocument, this.#options.format());
       return { content: { keyDocument }, result: { rotations: keyDocument.rotations[name] ?? 0 } };
     });
   }
@@ -295,9 +296,11 @@ export class ClusterKeys {
     const name = checked(scope);
     const { membership } = this.#peers as Peers;
     const nowMs = this.#options.clock.nowMs();
-    const { isDraft } = await this.#changeReceipt(name, (keyDocument) =>
-      destroyKey(keyDocument, name, membership, nowMs),
-    );
+    const { isDraft } = await this.#changeReceipt(name, (before) => {
+      const keyDocument = destroyKey(before, name, membership, nowMs);
+      if (keyDocument !== before) requireFormatFor(keyDocument, this.#options.format());
+      return keyDocument;
+    });
     const [pendingNodes, copies] = await Promise.all([
       this.#nodesBehind().then(dropCaches),
       isDraft ? this.#follow() : { pending: [], notReached: [] },

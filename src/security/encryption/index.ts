@@ -5,6 +5,6 @@
 export { ClusterKeys } from "./cluster-keys.ts";
 export type { Encryption } from "./encryption.ts";
 export { createFailureDecryptor } from "./error-decryptor.ts";
-export { decodeKeyDocument } from "./key-document.ts";
+export { decodeKeyDocument } from "./key-document-codec.ts";
 export type { KeySecrets } from "./key-ring.ts";
 export { openMasterKeys } from "./master-key.ts";

@@ -1,11 +1,10 @@
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
-import { z } from "zod";
 import type { SignedDestructionReceipt } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
+import { formatAllows } from "#core/records/formats";
 import type { KeySecrets } from "./key-ring.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyTree } from "./key-tree.ts";
-import { decryptAesGcm, encryptAesGcm, type MasterKey } from "./master-key.ts";
 
 /** A signed receipt that proves that a key was destroyed. */
 export interface KeyDestructionReceipt extends SignedDestructionReceipt {
@@ -39,13 +38,18 @@ export interface KeyDocument {
  * backups.
  */
 export const KEY_DOCUMENT_NAME = "schema/keys";
-export const KEY_DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;
+export const KEY_DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 /**
- * The most scopes whose keys can be destroyed. Each destruction adds about 7 KB to the document.
+ * The most scopes whose keys can be destroyed. Each adds about 2.1 KB to the document, which has
+ * room for them beside the most rotated scopes.
  */
-const DESTROYED_MAX = 1_000;
+const DESTROYED_MAX = 5_000;
 const ROTATIONS_MAX = 65_535;
-const ROTATED_SCOPES_MAX = 10_000;
+/** The most scopes with a rotated key. A scope stops counting when its key is destroyed. */
+const ROTATED_SCOPES_MAX = 100_000;
+/** What version 1 of the stored document holds. Releases before format 8 read no other. */
+const VERSION_1_DESTROYED_MAX = 1_000;
+const VERSION_1_ROTATED_SCOPES_MAX = 10_000;
 
 /**
  * The kinds of data that a scope's key never encrypted. Every receipt for a destroyed key lists
@@ -64,27 +68,6 @@ const NOT_COVERED = [
   "whatever has left the cluster: deliveries, exports, traces and the logs of nodes",
 ];
 
-const documentSchema = z.object({
-  version: z.literal(1),
-  sinceMs: z.number(),
-  isActive: z.boolean(),
-  masterKey: z.string(),
-  formerMasterKey: z.string().optional(),
-  rotations: z.record(z.string(), z.number()),
-  destroyed: z.array(
-    z.object({
-      scope: z.string(),
-      receipt: z.string(),
-      signature: z.string(),
-      isDraft: z.literal(true).optional(),
-    }),
-  ),
-  publicKey: z.string(),
-  /** The key that encrypts `secrets`, wrapped by the master key. */
-  wrappedKey: z.string(),
-  secrets: z.string(),
-});
-
 /** Makes the keys of a cluster that had none. */
 export function createKeyDocument(masterKey: string, nowMs: number): KeyDocument {
   const { publicKey, privateKey } = generateKeyPairSync("ed25519");
@@ -96,7 +79,7 @@ export function createKeyDocument(masterKey: string, nowMs: number): KeyDocument
     destroyed: [],
     publicKey: publicKey.export({ type: "spki", format: "pem" }).toString(),
     secrets: {
-      tree: KeyTree.plant(randomBytes(32)).store(),
+      tree: KeyTree.plant(randomBytes(32)).packed,
       naming: randomBytes(32).toString("base64"),
       signing: privateKey.export({ type: "pkcs8", format: "der" }).toString("base64"),
     },
@@ -112,40 +95,25 @@ export function activateKeys(document: KeyDocument, isFromStart: boolean): KeyDo
   return { ...document, isActive: true, secrets: { ...document.secrets, isFromStart } };
 }
 
-/**
- * Encodes the key document, with its secrets encrypted under the master key.
- * @param masters must include the master key that the document names
- */
-export async function encodeKeyDocument(
-  { secrets, ...fields }: KeyDocument,
-  masters: readonly MasterKey[],
-): Promise<Uint8Array> {
-  const key = randomBytes(32);
-  const wrappedKey = await masterOf(masters, fields.masterKey).wrap(key);
-  const locked = encryptAesGcm(key, Buffer.from(JSON.stringify(secrets))).toString("base64");
-  return Buffer.from(JSON.stringify({ version: 1, ...fields, wrappedKey, secrets: locked }));
-}
-
-/** Decodes and decrypts the key document. Rejects if this node lacks its master key. */
-export async function decodeKeyDocument(
-  contents: Uint8Array,
-  masters: readonly MasterKey[],
-): Promise<KeyDocument> {
-  const text = Buffer.from(contents).toString();
-  const { version, wrappedKey, secrets, ...fields } = documentSchema.parse(JSON.parse(text));
-  const key = await masterOf(masters, fields.masterKey).unwrap(wrappedKey);
-  const decrypted = decryptAesGcm(key, Buffer.from(secrets, "base64"));
-  return { ...fields, secrets: JSON.parse(decrypted.toString()) as KeySecrets };
-}
-
-function masterOf(masters: readonly MasterKey[], id: string): MasterKey {
-  const found = masters.find((master) => master.id === id);
-  if (found !== undefined) return found;
-  const own = masters.map((master) => master.id).join(", ") || "none";
-  throw new Error(
-    `The data of this cluster is encrypted with the master key ${id}; this node has ${own}. ` +
-      "Set encryption.master-key-file to a copy of the key of the other nodes",
+/** Whether the document can be stored in the form that releases before format 8 read. */
+export function fitsVersion1({ destroyed, rotations }: KeyDocument): boolean {
+  return (
+    destroyed.length <= VERSION_1_DESTROYED_MAX &&
+    Object.keys(rotations).length <= VERSION_1_ROTATED_SCOPES_MAX
   );
+}
+
+/**
+ * Checks that the cluster's format allows the stored form of a changed document.
+ *
+ * @throws ServerError `KEYS_NOT_CHANGED`
+ */
+export function requireFormatFor(document: KeyDocument, format: number): void {
+  if (formatAllows(format, "packed-keys") || fitsVersion1(document)) return;
+  const text =
+    `More than ${VERSION_1_DESTROYED_MAX} scopes can have a destroyed key, and more than ` +
+    `${VERSION_1_ROTATED_SCOPES_MAX} a rotated one, after "stet cluster finish-upgrade"`;
+  throw new ServerError("KEYS_NOT_CHANGED", text);
 }
 
 export function keyRingOf({ secrets, rotations }: KeyDocument): KeyRing {
@@ -161,7 +129,8 @@ export function rotateKey(document: KeyDocument, scope: string): KeyDocument {
   if (findDestructionReceipt(document, scope) !== undefined) {
     throw new ServerError("KEY_DESTROYED", `The key of scope "${scope}" was destroyed`);
   }
-  const before = document.rotations[scope];
+  // A scope may have the name of an inherited property, such as `constructor`.
+  const before = Object.hasOwn(document.rotations, scope) ? document.rotations[scope] : undefined;
   const isFull =
     before === undefined && Object.keys(document.rotations).length >= ROTATED_SCOPES_MAX;
   if (isFull || before === ROTATIONS_MAX) {
@@ -204,7 +173,7 @@ export function destroyKey(
     master_key: document.masterKey,
   });
   const { [scope]: _, ...rotations } = document.rotations;
-  const tree = KeyTree.load(document.secrets.tree).without(leaf).store();
+  const tree = new KeyTree(document.secrets.tree).without(leaf).packed;
   return {
     ...document,
     rotations,

@@ -1,9 +1,9 @@
 import { createHmac, createSecretKey, type KeyObject } from "node:crypto";
-import { KeyTree, type StoredKeyTree } from "./key-tree.ts";
+import { KeyTree, type PackedKeyTree } from "./key-tree.ts";
 
 /** The secrets from which the keys of all scopes are derived. They are never stored unencrypted. */
 export interface KeySecrets {
-  readonly tree: StoredKeyTree;
+  readonly tree: PackedKeyTree;
   /**
    * The HMAC key that maps scope names to leaves of the key tree, so that the key number in an
    * encrypted value does not reveal its scope.
@@ -56,7 +56,7 @@ export class KeyRing {
    */
   constructor({ tree, naming, isFromStart }: KeySecrets, rotations: ReadonlyMap<string, number>) {
     this.isFromStart = isFromStart === true;
-    this.#tree = KeyTree.load(tree);
+    this.#tree = new KeyTree(tree);
     this.#naming = Buffer.from(naming, "base64");
     this.#rotations = rotations;
   }

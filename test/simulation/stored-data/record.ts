@@ -20,14 +20,16 @@ import { recordLibraries } from "./libraries/record-libraries.ts";
 import { recordOutage } from "./outage/record-outage.ts";
 import { recordBackups } from "./record-backups.ts";
 import { recordDirectory } from "./record-directory.ts";
+import { recordKeys } from "./record-keys.ts";
 import { liveStory } from "./story.ts";
 
 const USAGE = `Usage: make replay-record VERSION=<number>
 
 Writes test/simulation/stored-data/fixtures/v<number>: the log and the rows that this build
 makes of a fixed story, the data directory of a node that was killed while things were under
-way, a folder of backups with a signed link and a token for a stream, a directory with
-running calls of both libraries, and one of a node whose workers are down or crash.
+way, a folder of backups with a signed link and a token for a stream, one with destroyed
+keys, a directory with running calls of both libraries, and one of a node whose workers are down
+or crash.
 `;
 /** Share of the log after which the store is recorded on the way. */
 const HALFWAY = 0.6;
@@ -65,6 +67,7 @@ async function record(name: string): Promise<void> {
   });
   const { packed, facts } = await recordDirectory();
   const backups = await recordBackups();
+  const keys = await recordKeys();
   const libraries = await recordLibraries();
   const outage = await recordOutage();
   const writeJson = (file: string, value: object) =>
@@ -73,6 +76,7 @@ async function record(name: string): Promise<void> {
   for (const [file, bytes] of Object.entries(files)) writeFileSync(join(folder, file), bytes);
   writeFileSync(join(folder, "directory.json.gz"), packed);
   writeFileSync(join(folder, "backups.json.gz"), backups);
+  writeFileSync(join(folder, "keys.json.gz"), keys);
   writeJson("directory-facts.json", facts);
   writeFileSync(join(folder, "libraries.json.gz"), libraries.packed);
   writeJson("library-facts.json", libraries.facts);

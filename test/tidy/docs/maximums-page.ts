@@ -1,4 +1,5 @@
 import { ACCESS } from "./access-maximums.ts";
+import { ENCRYPTION } from "./encryption-maximums.ts";
 import { FLOW_CONTROL } from "./flow-maximums.ts";
 import { table } from "./markdown.ts";
 import { linked, printSource, type Source } from "./maximum-values.ts";
@@ -545,6 +546,7 @@ export function maximumsPage(): string {
     print("Lists of objects", OBJECT_LISTS),
     print("MCP tools", TOOLS),
     print("Tokens", ACCESS),
+    print("Encryption keys", ENCRYPTION),
     print("Backups", BACKUPS),
     print("Admin API", ADMIN),
   ].join("\n\n");

@@ -15,9 +15,11 @@ import type { DocumentCopyReport } from "#platform/documents/document-copies";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
 import { ClusterKeys } from "#security/encryption/cluster-keys";
 import type { KeyDocument } from "#security/encryption/key-document";
+import { decodeKeyDocument, encodeKeyDocument } from "#security/encryption/key-document-codec";
 import { openMasterKeys } from "#security/encryption/master-key";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 import { storedForm } from "../../cluster/compression/stored-form.ts";
+import { withReceipts, withRotations } from "./aged-keys.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "sealing-test-"));
 const FIRST = keyFile("first");
@@ -339,4 +341,31 @@ test("a receipt does not call a node unreachable that only cannot drop its cache
   expect(JSON.parse(report?.receipt ?? "").not_reached).toEqual([
     "node 2, which has not confirmed it",
   ]);
+});
+
+test.each([
+  ["destroy", (document: KeyDocument) => withReceipts(document, 999)],
+  ["rotate", (document: KeyDocument) => withRotations(document, 9_999)],
+] as const)("%s passes the maximum of format 7 only after the upgrade", async (command, age) => {
+  const nodes = Object.assign(new Nodes(), { format: 7 });
+  const keys = (await nodes.start(1, FIRST)) ?? expect.unreachable();
+  const settings = { masterKeyCommand: undefined, previousMasterKeyFile: undefined };
+  const masters = openMasterKeys({ ...settings, masterKeyFile: FIRST });
+  const read = async () => (await nodes.documents.get("schema/keys")) ?? expect.unreachable();
+  const { contents, version } = await read();
+  const aged = age(await decodeKeyDocument(contents, masters));
+  await nodes.documents.put("schema/keys", await encodeKeyDocument(aged, masters), version);
+
+  await keys[command]("last");
+  await expect(keys[command]("beyond")).rejects.toMatchObject({
+    code: "KEYS_NOT_CHANGED",
+    message: expect.stringContaining('after "stet cluster finish-upgrade"'),
+  });
+  await keys[command]("last");
+  keys.encryption.requireKey("beyond");
+  expect(decodeJson((await read()).contents)).toMatchObject({ version: 1 });
+
+  nodes.format = 8;
+  await keys[command]("beyond");
+  expect((await nodes.start(2, FIRST))?.report()).toEqual(keys.report());
 });
