@@ -121,7 +121,9 @@ function isUsed(document: NodesDocument, nodeId: number): boolean {
 }
 
 function nextId({ nodes, burntIds }: NodesDocument): number {
-  return Math.max(0, ...burntIds, ...nodes.map(({ nodeId }) => nodeId)) + 1;
+  // The ids of removed nodes add up without bound, and a call takes only so many arguments.
+  const ids = [...burntIds, ...nodes.map(({ nodeId }) => nodeId)];
+  return ids.reduce((highest, id) => Math.max(highest, id), 0) + 1;
 }
 
 function refused(code: ClusterErrorCode, reason: string): RegistrationResult {

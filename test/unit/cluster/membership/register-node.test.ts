@@ -40,6 +40,12 @@ function register(
 }
 
 describe("a node that registers", () => {
+  test("gets an id however many nodes have come and gone", () => {
+    const burntIds = Array.from({ length: 1_000_000 }, (_, i) => i + 1);
+
+    expect(register({ ...EMPTY, burntIds }, registration("a")).nodeId).toBe(1_000_001);
+  });
+
   test("gets the next id, and the same one whenever it comes again", () => {
     let { document, nodeId } = register(EMPTY, registration("a"));
     expect(nodeId).toBe(1);
