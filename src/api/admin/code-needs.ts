@@ -19,7 +19,8 @@ import {
   type ServiceType,
 } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { canaryDeploymentsOf } from "#runtime/schema/latest-services";
+import { activeDeploymentIdsOf } from "#runtime/schema/latest-services";
+import type { RemovalCheck } from "#runtime/schema/schema-registry";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { createRowQuery } from "./ask-rows.ts";
@@ -79,8 +80,7 @@ export async function findDeploymentDependents(
     ...(all[0] as CodeDependents),
     count: sumOf(all),
   }));
-  const latest = schema.latestRevisions().map(({ deployment }) => deployment);
-  const active = new Set([...latest, ...canaryDeploymentsOf(schema.document)].map(({ id }) => id));
+  const active = activeDeploymentIdsOf(schema.document);
   const byDeployment = Map.groupBy(needs, ({ deployment }) => deployment);
   const deployments = schema.document.deployments.map(({ id }) =>
     stateOf(id, active.has(id), byDeployment.get(id) ?? []),
@@ -91,19 +91,28 @@ export async function findDeploymentDependents(
 /**
  * Refuses to remove deployments that take new calls, or that calls, schedules or subscriptions
  * still need. Unknown ids pass.
+ * @returns the check for the write, since a rollback may make a deployment active again meanwhile
  * @throws AdminError `DEPLOYMENT_IN_USE`
  */
 export async function requireDeploymentsDrained(
   services: AdminServices,
   caller: RequestCaller,
   ids: readonly string[],
-): Promise<void> {
+): Promise<RemovalCheck> {
   const { deployments } = await findDeploymentDependents(services, caller);
   const reasons = deployments
     .filter(({ id, state }) => state !== "Drained" && ids.includes(id))
     .map(({ id, state, needed_by: needs }) =>
       state === "Active" ? `${id} takes new calls` : `${id} is needed by ${needs}`,
     );
+  refuseRemoval(reasons);
+  return (document) => {
+    const active = activeDeploymentIdsOf(document);
+    refuseRemoval(ids.filter((id) => active.has(id)).map((id) => `${id} takes new calls`));
+  };
+}
+
+function refuseRemoval(reasons: readonly string[]): void {
   if (reasons.length === 0) return;
   throw new AdminError("DEPLOYMENT_IN_USE", `Nothing was removed: ${reasons.join("; ")}`);
 }

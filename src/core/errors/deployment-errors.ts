@@ -150,7 +150,7 @@ export const DEPLOYMENT_ERRORS = defineErrors({
   REGISTRY_FULL: {
     status: 413,
     meaning: "The registry of deployments, or the book of rules, would become too large",
-    advice: "Delete deployments or rules that are not needed",
+    advice: 'Delete what is not needed, as with "stet deployments remove --drained"',
   },
   REGISTRY_BUSY: {
     status: 503,

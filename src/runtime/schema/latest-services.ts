@@ -36,6 +36,12 @@ export function canaryDeploymentsOf(document: SchemaDocument): readonly StoredDe
   return document.deployments.filter(({ id }) => ids.includes(id));
 }
 
+/** Returns the ids of the deployments that take new calls. */
+export function activeDeploymentIdsOf(document: SchemaDocument): ReadonlySet<string> {
+  const latest = [...latestRevisionsOf(document).values()].map(({ deployment }) => deployment);
+  return new Set([...latest, ...canaryDeploymentsOf(document)].map(({ id }) => id));
+}
+
 /**
  * Returns, for each service, the revision whose settings apply to new calls. The revision of a
  * running release is used only if no other deployment has the service.

@@ -27,6 +27,7 @@ import {
   type SchemaDocument,
   type StoredDeployment,
 } from "./schema-document.ts";
+import { SharedHandlers } from "./shared-handlers.ts";
 
 const FORMAT_VERSION = 2;
 /**
@@ -36,11 +37,16 @@ const FORMAT_VERSION = 2;
 const PART_PREFIX = "schema/deployments/";
 /**
  * The limit for the JSON of all deployments together. Each node holds them decoded, which takes
- * several times as much memory.
+ * about twice as much memory.
  */
-const PARTS_BYTES_MAX = 256 * 1024 * 1024;
+export const PARTS_BYTES_MAX = 256 * 1024 * 1024;
 /** Each deployment counts as at least this many bytes toward the limit. */
 const PART_BYTES_MIN = 2_048;
+/**
+ * A repeated handler, and a removed deployment, count with this share of their size. They take
+ * little memory, but each start still reads them.
+ */
+const REDUCED_SHARE = 1 / 4;
 const NONCE_BYTES = 9;
 
 /** A document store that can also read and list this node's local copies, and delete documents. */
@@ -81,6 +87,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
   readonly #names = new WeakMap<StoredDeployment, string>();
   /** The deployment documents that the change in progress has added, by name. */
   #added = new Map<string, StoredDeployment>();
+  readonly #handlers = new SharedHandlers();
 
   constructor(options: RegistryDocumentFormatOptions) {
     this.#options = options;
@@ -102,10 +109,19 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     );
   }
 
+  /**
+   * Returns the size that counts toward the limit. Removing a deployment never raises it, so a full
+   * registry can always shrink.
+   */
   weigh(contents: Uint8Array): number {
-    const names = namesIn(contents);
-    const sizes = names.map((name) => Math.max(PART_BYTES_MIN, Number(name.split(".").at(-1))));
-    return sizes.reduce((sum, size) => sum + size, contents.length);
+    const stored = decodeJson<StoredRegistry>(contents);
+    if (stored.formatVersion !== FORMAT_VERSION) return contents.length;
+    const [present, removed] = [namesOf(stored.deployments), namesOf(stored.removed ?? [])];
+    const parts = present.flatMap((name) => this.#parts.get(name) ?? this.#added.get(name) ?? []);
+    const repeated = this.#handlers.repeatedBytes(parts);
+    const bytes = sizeOf(present) - repeated + (repeated + sizeOf(removed)) * REDUCED_SHARE;
+    const least = (present.length + removed.length) * PART_BYTES_MIN;
+    return contents.length + Math.ceil(Math.max(bytes, least));
   }
 
   settle(document: SchemaDocument): SchemaDocument {
@@ -168,6 +184,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
       return undefined;
     }
     this.#parts = parts;
+    this.#forgetUnusedHandlers();
     const whole = <T extends StoredDeployment>(item: Item): T =>
       (typeof item === "string" ? parts.get(item) : this.#codec.read(item)) as T;
     return {
@@ -185,6 +202,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     if (!isWritten) {
       for (const deployment of this.#added.values()) this.#names.delete(deployment);
       this.removeUnnamed([...this.#added.keys()]).catch(() => undefined);
+      this.#handlers.keepOnly(this.#parts.values());
       return;
     }
     for (const [name, deployment] of this.#added) this.#parts.set(name, deployment);
@@ -192,6 +210,11 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     for (const name of before === undefined ? [] : namesIn(before)) {
       if (!kept.has(name)) this.#remove(name);
     }
+    this.#forgetUnusedHandlers();
+  }
+
+  #forgetUnusedHandlers(): void {
+    this.#handlers.keepOnly([...this.#parts.values(), ...this.#added.values()]);
   }
 
   /**
@@ -218,6 +241,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     const json = Buffer.from(JSON.stringify(this.#codec.write(deployment)));
     const nonce = Buffer.from(random.nextBytes(NONCE_BYTES)).toString("base64url");
     const name = `${deployment.id}~${nonce}.${json.length}`;
+    this.#handlers.share(deployment);
     this.#added.set(name, deployment);
     const { isWritten } = await documents.put(PART_PREFIX + name, gzipSync(json), 0);
     assert(isWritten, "a deployment gets a document of its own");
@@ -229,6 +253,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     const document = await this.#options.documents.get(PART_PREFIX + name);
     if (document === undefined) return undefined;
     const part = this.#codec.read(JSON.parse(gunzipSync(document.contents).toString()));
+    this.#handlers.share(part);
     this.#names.set(part, name);
     return part;
   }
@@ -236,6 +261,11 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
 
 function namesOf(...lists: readonly (readonly Item[])[]): readonly string[] {
   return lists.flat().filter((item) => typeof item === "string");
+}
+
+function sizeOf(names: readonly string[]): number {
+  const sizes = names.map((name) => Math.max(PART_BYTES_MIN, Number(name.split(".").at(-1))));
+  return sizes.reduce((sum, size) => sum + size, 0);
 }
 
 function namesIn(contents: Uint8Array): readonly string[] {

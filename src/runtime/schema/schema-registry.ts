@@ -61,6 +61,9 @@ export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> 
   readonly logger: Logger;
 }
 
+/** Sees the version of the registry that a removal will replace, and throws to refuse it. */
+export type RemovalCheck = (document: SchemaDocument) => void;
+
 export interface RegistrationOutcome {
   readonly outcome: DeploymentChangeResult["outcome"];
   readonly deployment: StoredDeployment;
@@ -84,6 +87,7 @@ export class SchemaRegistry {
   #exposed: readonly string[] | undefined;
   readonly #listeners = new Set<(snapshot: SchemaSnapshot) => void>();
   #snapshot: SchemaSnapshot;
+  #weighed = { version: 0, bytes: 0 };
   #builtIn: readonly StoredDeployment[] = [];
   #contracts: ServiceContracts;
   readonly #allowsFlow = () => this.#allows("flow-control");
@@ -128,6 +132,17 @@ export class SchemaRegistry {
   /** Returns this node's current snapshot of the registry. Each change creates a new snapshot. */
   view(): SchemaSnapshot {
     return this.#snapshot;
+  }
+
+  /** Returns the bytes that count toward the registry's maximum, as far as this node knows. */
+  async weight(): Promise<number> {
+    const { version } = this.#snapshot;
+    if (this.#weighed.version === version) return this.#weighed.bytes;
+    const stored = await this.#options.documents.get(this.#format.name);
+    // A newer version is still being read, and its unread deployments would count in full.
+    if (stored?.version !== version) return this.#weighed.bytes;
+    this.#weighed = { version, bytes: this.#format.weigh(stored.contents) };
+    return this.#weighed.bytes;
   }
 
   /** Replaces the deployments that this node serves itself. */
@@ -255,18 +270,22 @@ export class SchemaRegistry {
    *
    * @throws ServerError `DEPLOYMENT_NOT_FOUND`
    */
-  deleteDeployment(id: DeploymentId): Promise<void> {
+  deleteDeployment(id: DeploymentId, check?: RemovalCheck): Promise<void> {
     const nowMs = this.#options.clock.nowMs();
-    return this.#document.change((document) => ({
-      content: deleteDeployments(document, [id], nowMs),
-      result: undefined,
-    }));
+    return this.#document.change((document) => {
+      check?.(document);
+      return { content: deleteDeployments(document, [id], nowMs), result: undefined };
+    });
   }
 
   /** Removes several deployments with one write, and returns the ids that existed. */
-  deleteDeployments(ids: readonly DeploymentId[]): Promise<ReadonlySet<DeploymentId>> {
+  deleteDeployments(
+    ids: readonly DeploymentId[],
+    check?: RemovalCheck,
+  ): Promise<ReadonlySet<DeploymentId>> {
     const nowMs = this.#options.clock.nowMs();
     return this.#document.change((document) => {
+      check?.(document);
       const known = new Set(document.deployments.map(({ id }) => id));
       const present = ids.filter((id) => known.has(id));
       const content = deleteDeployments(document, present, nowMs);

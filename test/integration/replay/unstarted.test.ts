@@ -164,6 +164,7 @@ test("the old deployment is drained only when nothing needs it any more", async 
   const bulk = { deployment_ids: [old.id], require_drained: true };
   expect(await ask(`DELETE /deployments/${old.id}?require_drained=true`)).toMatchObject(refusal);
   expect(await ask("POST /deployments/bulk-delete", bulk)).toMatchObject(refusal);
+  expect(await json("deployments remove --drained")).toMatchObject({ deployments: [] });
 
   await json("schedules change yearly --call Bills/d/notify");
   await ask(`DELETE /subscriptions/${subscription}`);
@@ -171,6 +172,29 @@ test("the old deployment is drained only when nothing needs it any more", async 
 
   expect(await stateOf()).toBe("Drained: ");
   expect((await stet(`deployments remove ${old.id}`)).exitCode).toBe(0);
+});
+
+test("one command removes the drained deployments, and keeps that of a paused call", async () => {
+  const add = async (...services: Services) =>
+    (await ask("POST /deployments", { uri: await serve(...services) })).id;
+  const fail = () => Promise.reject(new Error("not yet"));
+  const options = { retryPolicy: { maxAttempts: 1, onMaxAttempts: "pause" } } as const;
+  const run = async (context: restate.Context) => {
+    await context.run(nothing);
+    await fail();
+  };
+  const jobs = restate.service({ name: "Jobs", handlers: { run }, options });
+  const [drained, needed] = [await add(jobs), await add(jobs)];
+  await json("call Jobs/run --send");
+  await server.time.settle();
+  const latest = await add(jobs);
+
+  const { deployments, kept } = await json("deployments remove --drained");
+
+  expect(deployments).toMatchObject([{ id: drained }]);
+  expect(kept.slice(-2)).toMatchObject([{ id: needed }, { id: latest }]);
+  expect((await ask(`GET /deployments/${drained}`)).status).toBe(404);
+  expect((await stet("invocations list paused")).printed).toContain("Jobs/run");
 });
 
 test("a schedule whose handler no deployment has is shown, and stops no release", async () => {

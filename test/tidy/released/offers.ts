@@ -61,7 +61,8 @@ function addCommand(
   const subject = ["stet", ...path].join(" ");
   const { commands, options, registeredArguments: parameters } = command;
   const least = parameters.filter(({ required }) => required).length;
-  const most = parameters.at(-1)?.variadic ? least + PARAMETERS_MAX : parameters.length;
+  // A list that becomes optional still takes as many values as before.
+  const most = parameters.length + (parameters.at(-1)?.variadic ? PARAMETERS_MAX : 0);
   for (let count = least; count <= most; count++) context.add(subject, `parameters:${count}`);
   context.add(subject, ...options.flatMap(formsOf));
   // What follows an abbreviation may decide what it means.

@@ -98,10 +98,12 @@ export const deleteDeploymentRoute = route({
     const { params, query } = request;
     const { registry, noteDeploymentChange } = services;
     const id = deploymentIdOf(params["deployment"]);
-    if (query.require_drained === true) await requireDeploymentsDrained(services, request, [id]);
-    else if (query.force !== true) throw forceRequiredError();
+    if (query.require_drained !== true && query.force !== true) throw forceRequiredError();
+    const check = query.require_drained
+      ? await requireDeploymentsDrained(services, request, [id])
+      : undefined;
     const before = registry.view();
-    await registry.deleteDeployment(id);
+    await registry.deleteDeployment(id, check);
     noteDeploymentChange();
     await awaitObjectExpiryApplied(services, before);
     return { status: 202 };
@@ -133,9 +135,11 @@ export const bulkDeleteDeploymentsRoute = route({
     if (ids.length === 0) return { status: 200, json: { succeeded: [], failed: [] } };
     if (!body.force && !body.require_drained) throw forceRequiredError();
     checkBatchSize(body.deployment_ids);
-    if (body.require_drained) await requireDeploymentsDrained(services, request, ids);
+    const check = body.require_drained
+      ? await requireDeploymentsDrained(services, request, ids)
+      : undefined;
     const before = registry.view();
-    const removed = await registry.deleteDeployments(ids);
+    const removed = await registry.deleteDeployments(ids, check);
     noteDeploymentChange();
     await awaitObjectExpiryApplied(services, before);
     const failed = ids

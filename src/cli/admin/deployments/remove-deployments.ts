@@ -1,21 +1,28 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import { mutatingCommand, withAction } from "../../command.ts";
-import { OperatorError } from "../../operator/operator-error.ts";
+import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { deploymentAddressOf, readDeployment, readServices } from "../registry.ts";
 import { configuresExpiry, noteOverridingSettings } from "../services/service-expiry.ts";
 import { readDeploymentStates } from "./deployment-states.ts";
+import { removeDrained } from "./remove-drained.ts";
 
 export function removeDeploymentsCommand(): Command {
   const command = mutatingCommand("remove", "remove deployments that are no longer needed")
     .alias("rm")
-    .argument("<id...>", "ids of the deployments")
+    .argument("[id...]", "ids of the deployments")
+    .option("--drained", "in place of ids: all deployments that nothing needs any more")
     .option(
       "--force",
       "also deployments that are still needed: their invocations are stuck once they are down",
     );
-  return withAction<{ readonly force?: true }>(command, async (run) => {
+  return withAction<{ readonly force?: true; readonly drained?: true }>(command, async (run) => {
     const { client, options } = run;
+    if (options.drained === true) {
+      if (run.parameters.length === 0 && options.force !== true) return await removeDrained(run);
+      throw usageError("--drained takes neither ids nor --force");
+    }
+    if (run.parameters.length === 0) throw usageError("Name the deployments, or use --drained");
     const found = await Promise.all(run.parameters.map((id) => readDeployment(client, id)));
     const released = found.find(({ release }) => release?.state === "running");
     if (released !== undefined) {

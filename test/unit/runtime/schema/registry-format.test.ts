@@ -194,3 +194,62 @@ test("a Lambda function is stored only once the upgrade is finished", async () =
   const stored = (await open(4)).view().deployment(id);
   expect([stored?.uri, stored?.lambda?.assumeRoleArn?.reveal()]).toEqual([uri, "role"]);
 });
+
+/** A version of one service, with a handler `same` of 40 kB and a small handler `own`. */
+function version(number: number): DeploymentRegistration {
+  const { discovered, ...rest } = registration(number);
+  const handlers = [
+    { name: "same", type: undefined, options: {}, documentation: "x".repeat(40_000) },
+    { name: "own", type: undefined, options: {}, documentation: `of ${number}` },
+  ];
+  const services = [{ name: "Shop", type: "service", options: {}, handlers }] as const;
+  return { ...rest, discovered: { ...discovered, services } };
+}
+
+const handlersOf = (registry: SchemaRegistry) =>
+  registry.view().document.deployments.flatMap(({ services }) => services[0]?.handlers ?? []);
+
+test("versions share their equal handlers, on the writer, on another node and after a start", async () => {
+  const [writer, other] = [await open(), await open()];
+  for (const number of [0, 1, 2]) await writer.registerDeployment(version(number), false);
+  await other.refresh();
+
+  for (const registry of [writer, other, await open()]) {
+    const handlers = handlersOf(registry);
+    expect(new Set(handlers).size).toBe(4);
+    expect(handlers.map(({ documentation = "" }) => documentation.slice(0, 4)).join()).toBe(
+      "xxxx,of 0,xxxx,of 1,xxxx,of 2",
+    );
+    // The first use counts in full, and each repetition with a quarter.
+    expect(Math.floor((await registry.weight()) / 5_000)).toBe(12);
+  }
+});
+
+test("a node forgets the handlers of deployments that are gone", async () => {
+  const [writer, other] = [await open(), await open()];
+  const { id } = (await writer.registerDeployment(version(0), false)).deployment;
+  await other.refresh();
+  const before = [handlersOf(writer)[0], handlersOf(other)[0]];
+  await writer.deleteDeployment(id);
+  await other.refresh();
+
+  await writer.registerDeployment(version(1), false);
+  await other.refresh();
+
+  expect(handlersOf(writer)[0]).not.toBe(before[0]);
+  expect(handlersOf(other)[0]).not.toBe(before[1]);
+});
+
+test("a removal never raises the size that counts, and each deployment counts", async () => {
+  const registry = await open();
+  await register(registry, 10, 12);
+  for (const number of [0, 1, 2]) await registry.registerDeployment(version(number), false);
+
+  for (const { id } of registry.view().document.deployments) {
+    const before = await registry.weight();
+    await registry.deleteDeployment(id);
+    expect(await registry.weight()).toBeLessThanOrEqual(before);
+  }
+
+  expect(Math.floor((await registry.weight()) / 2_048)).toBe(5);
+});
