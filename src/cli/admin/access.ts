@@ -17,6 +17,7 @@ import {
   BACK_UP_KEY_ADVICE,
   certificateCommand,
   createCertAuthority,
+  forgetRevocationsCommand,
   inviteCommand,
   replaceCertAuthority,
   revokeCertificates,
@@ -34,6 +35,7 @@ export function accessCommands(): Command {
     createCommand(),
     listCommand(),
     revokeCommand(),
+    forgetRevocationsCommand(),
     rotateSigningKeyCommand(),
     certAuthorityCommands(),
   ]);

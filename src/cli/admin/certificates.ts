@@ -119,3 +119,30 @@ export async function revokeCertificates(run: CommandRun, name: string): Promise
   run.report({ name }, `The certificates of "${name}" are revoked`);
   return 0;
 }
+
+export function forgetRevocationsCommand(): Command {
+  const command = mutatingCommand(
+    "forget-revocations",
+    "drop old revocations, whose certificates have expired",
+  ).requiredOption(
+    "--older-than <duration>",
+    "longer than the lifetime of any certificate: one that has not expired works again",
+  );
+  return withAction<{ readonly olderThan: string }>(command, async (run) => {
+    const forget = (isDryRun: boolean) =>
+      run.client.call<{ readonly forgotten: readonly string[] }>(`${REVOKED}/forget`, {
+        method: "POST",
+        body: { older_than: run.options.olderThan, dry_run: isDryRun },
+      });
+    const plan = await forget(true);
+    if (plan.forgotten.length === 0) {
+      run.report(plan, "No revocation is that old");
+      return 0;
+    }
+    const prompt = "Forget these revocations? A certificate that has not expired works again.";
+    if (!(await run.agreeTo(plan, () => plan.forgotten.join("\n"), prompt))) return 0;
+    const result = await forget(false);
+    run.report(result, `Forgot the revocations of ${result.forgotten.join(", ")}`);
+    return 0;
+  });
+}

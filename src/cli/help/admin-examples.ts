@@ -86,6 +86,7 @@ stet deployments describe dp_1…
 stet deployments describe dp_1… --extra
 stet deployments remove dp_1…
 stet deployments remove dp_1… dp_2… --dry-run
+stet deployments remove --drained
 stet import --from http://restate:9070 --dry-run
 stet import --from http://restate:9070
 stet import --from http://restate:9070 --undo
@@ -280,6 +281,8 @@ stet access list
 stet access list --json
 stet access revoke ci
 stet access revoke stet-2 --certificate
+stet access forget-revocations --older-than 400d --dry-run
+stet access forget-revocations --older-than 400d
 stet access rotate-signing-key
 stet access rotate-signing-key --yes
 stet access authority status

@@ -1,6 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { resolve } from "node:path";
 import type { Clock } from "#base/clock";
+import { formatDuration } from "#base/duration";
 import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/security/role-names";
 import {
@@ -168,11 +169,30 @@ export class CertificateService {
       const text = `This node has a certificate of "${name}" itself: ask another node`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const { revocations } = this.#surroundings ?? {};
-    if (revocations === undefined) {
-      throw new ServerError("AUTHORITY_MISSING", "This node runs without certificates");
+    await this.#requireRevocations().revoke(name);
+  }
+
+  /**
+   * Drops the revocations that are older than `ageMs`, and returns them. An operator decides that,
+   * since no node knows the lifetimes of earlier certificates or those of other authorities.
+   *
+   * @throws ServerError `INVALID_ARGUMENT` if `ageMs` is within today's lifetime of certificates
+   */
+  async forgetRevocations(ageMs: number, isDryRun: boolean): Promise<readonly RevokedName[]> {
+    const { lifetimeMs } = this.#options;
+    if (ageMs <= lifetimeMs) {
+      const text =
+        `Certificates are valid for ${formatDuration(lifetimeMs)} (tls.certificate-lifetime), ` +
+        "so revoked ones could work again. Choose a longer time";
+      throw new ServerError("INVALID_ARGUMENT", text);
     }
-    await revocations.revoke(name);
+    return await this.#requireRevocations().forget(ageMs, isDryRun);
+  }
+
+  #requireRevocations(): RevocationRegistry {
+    const { revocations } = this.#surroundings ?? {};
+    if (revocations !== undefined) return revocations;
+    throw new ServerError("AUTHORITY_MISSING", "This node runs without certificates");
   }
 
   listRevoked(): readonly RevokedName[] {

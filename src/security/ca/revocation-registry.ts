@@ -17,10 +17,12 @@ const documentSchema = z.object({
   revoked: z.array(z.looseObject({ name: z.string(), atMs: z.number() })),
 });
 
+export const REVOCATIONS_BYTES_MAX = 512 * 1024;
+
 const FORMAT = {
   name: "access/revoked-certificates" as const,
   empty: [] as readonly RevokedName[],
-  bytesMax: 512 * 1024,
+  bytesMax: REVOCATIONS_BYTES_MAX,
   encode: (revoked: readonly RevokedName[]): Uint8Array =>
     Buffer.from(JSON.stringify({ version: 1, revoked })),
   decode: (contents: Uint8Array): readonly RevokedName[] =>
@@ -80,6 +82,16 @@ export class RevocationRegistry {
       content: [...revoked.filter((each) => each.name !== name), { name, atMs }],
       result: undefined,
     }));
+  }
+
+  /** Drops the revocations that are older than `ageMs`, and returns them. */
+  forget(ageMs: number, isDryRun: boolean): Promise<readonly RevokedName[]> {
+    const beforeMs = this.#clock.nowMs() - ageMs;
+    return this.#document.change((revoked) => {
+      const old = revoked.filter(({ atMs }) => atMs < beforeMs);
+      const kept = revoked.filter(({ atMs }) => atMs >= beforeMs);
+      return { content: isDryRun || old.length === 0 ? revoked : kept, result: old };
+    });
   }
 
   close(): void {

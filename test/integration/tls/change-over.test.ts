@@ -244,6 +244,8 @@ test("a tool gets what is for tools, and loses it at once", { timeout: TIMEOUT_M
       .toMatch(/hang up|ECONNRESET|disconnected/);
   }
   await expect.poll(health, POLL).toMatch(/^(?!.*where they are admins).*"health": "healthy"/s);
+  const forget = ["access", "forget-revocations", "--older-than", "400d", "--yes"];
+  expect(await stet(...forget)).toBe("No revocation is that old");
 });
 
 test("a revoked node is cut off at once, and gets in again when it is invited", {

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { formatDuration } from "#base/duration";
 import type {
   CreatedCertAuthority,
   CreatedCertificate,
@@ -164,6 +165,30 @@ const revokeCertificate = route({
   },
 });
 
+const forgetRevocations = route({
+  ...about,
+  method: "POST",
+  path: "/stet/access/revoked-certificates/forget",
+  operationId: "forget_revocations",
+  summary: "Drop old revocations, whose certificates have expired",
+  body: z.strictObject({
+    older_than: durationSchema()
+      .pipe(z.number({ error: "is required" }))
+      .describe("Longer than the lifetime of any certificate that nodes trust"),
+    dry_run: z.boolean().default(false),
+  }),
+  replies: { 200: "The names that are no longer on the list" },
+  errors: [400, 409, 503],
+  dryRun: { in: "body", as: "dry_run" },
+  records: ({ body }) => ({ target: [formatDuration(body.older_than)] }),
+
+  async handle({ body, connection }, services) {
+    refuseUnauthenticatedRemote(connection, services);
+    const forgotten = await services.certificates.forgetRevocations(body.older_than, body.dry_run);
+    return { status: 200, json: { forgotten: forgotten.map(({ name }) => name) } };
+  },
+});
+
 export const certificateRoutes = [
   createAuthority,
   replaceAuthority,
@@ -171,4 +196,5 @@ export const certificateRoutes = [
   createCertificate,
   listRevoked,
   revokeCertificate,
+  forgetRevocations,
 ];

@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
 import { CertificateService } from "#security/ca/certificate-service";
-import type { RevocationRegistry } from "#security/ca/revocation-registry";
+import { RevocationRegistry } from "#security/ca/revocation-registry";
+import {
+  FakeClock,
+  MemoryDocuments,
+  SILENT_LOGGER,
+} from "../../../integration/admin/admin-harness.ts";
 
 const clock = { nowMs: () => 1_900_000_000_000, monotonicMs: () => 0 };
 
@@ -50,4 +55,27 @@ test("a node does not revoke its own certificate, by any of its names", async ()
   }
   await service.revoke("node-2");
   expect(revoked).toEqual(["node-2"]);
+});
+
+test("revocations are forgotten only beyond the lifetime of certificates", async () => {
+  const { service } = openService();
+  const time = new FakeClock();
+  const revocations = await RevocationRegistry.open({
+    documents: new MemoryDocuments(),
+    clock: time,
+    logger: SILENT_LOGGER,
+    onChange: () => undefined,
+  });
+  service.open({ revocations, address: () => "" });
+  for (const name of ["old", "new"]) {
+    await service.revoke(name);
+    time.timeMs += 60_001;
+  }
+  const namesOf = (list: readonly { name: string }[]) => list.map(({ name }) => name);
+
+  await expect(service.forgetRevocations(60_000, false)).rejects.toThrow("could work again");
+  expect(namesOf(await service.forgetRevocations(60_001, true))).toEqual(["old"]);
+  expect(namesOf(service.listRevoked())).toEqual(["old", "new"]);
+  expect(namesOf(await service.forgetRevocations(60_001, false))).toEqual(["old"]);
+  expect(namesOf(service.listRevoked())).toEqual(["new"]);
 });
