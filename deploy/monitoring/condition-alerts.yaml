@@ -282,6 +282,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Retry policies have paused invocations, which wait for an operator"
           description: '"stet invocations list paused" shows them. Fix the cause, and resume or kill them'
+      - alert: StetMaximumNear
+        expr: max by (cluster_name, node_name) (stet_condition{code="MAXIMUM_NEAR"}) > 0
+        for: 10m
+        labels: { severity: notice }
+        annotations:
+          summary: "{{ $labels.node_name }}: The cluster has used four fifths of a maximum, beyond which it refuses to add more"
+          description: "Remove what you no longer need, with the command that the message names"
       - alert: StetClocksDiffer
         expr: max by (cluster_name, node_name) (stet_condition{code="CLOCKS_DIFFER"}) > 0
         for: 5m

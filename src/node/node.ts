@@ -33,6 +33,7 @@ import { openEncryption } from "./features/keys.ts";
 import { openLimitUsage } from "./features/limit-usage.ts";
 import { openSignedLinks } from "./features/links.ts";
 import { noteJournalReplay, openLongJournalNotices } from "./features/long-journals.ts";
+import { openMaximumNotices } from "./features/maximums.ts";
 import { openObjectLists } from "./features/objects.ts";
 import { openRegistrySync } from "./features/registry.ts";
 import { openReleases } from "./features/releases.ts";
@@ -157,7 +158,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
       links: openSignedLinks,
     })
     .open({ subscriptions: openSubscriptions })
-    .open({ restoreReport: openRestoreReport })
+    .open({ restoreReport: openRestoreReport, maximums: openMaximumNotices })
     .open({ events: openEvents }).opened;
   parts.host.start();
   return await new FeatureOpener(first, onOpen)

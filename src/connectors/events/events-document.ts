@@ -4,8 +4,9 @@ import type { Secret, SecretHeader } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { EventRule } from "#core/state-machine/index";
 
-const DESTINATIONS_MAX = 256;
-const RULES_MAX = 64;
+export const DESTINATIONS_MAX = 256;
+export const EVENT_RULES_MAX = 64;
+export const EVENTS_DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 /**
  * Maximum number of rotated-out signing secrets of a webhook. Each adds a signature to every
  * request.
@@ -77,7 +78,7 @@ export interface EventsDocument {
 
 export const EVENTS_DOCUMENT_FORMAT = {
   empty: { destinations: [], rules: [] } as EventsDocument,
-  bytesMax: 4 * 1024 * 1024,
+  bytesMax: EVENTS_DOCUMENT_BYTES_MAX,
 };
 
 /** Returns a copy of the document with `change` applied to every webhook secret. */
@@ -137,7 +138,7 @@ export function withoutDestination(document: EventsDocument, name: string): Even
 export function withRule(document: EventsDocument, rule: StoredEventRule): EventsDocument {
   findDestination(document, rule.destination);
   const rules = replace(document.rules, rule);
-  requireWithinLimit(rules, RULES_MAX, "event rules");
+  requireWithinLimit(rules, EVENT_RULES_MAX, "event rules");
   return { ...document, rules };
 }
 

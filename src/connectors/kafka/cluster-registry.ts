@@ -18,7 +18,7 @@ import {
 } from "./properties.ts";
 
 const DOCUMENT_NAME = "schema/kafka-clusters";
-const DOCUMENT_BYTES_MAX = 1024 * 1024;
+export const KAFKA_DOCUMENT_BYTES_MAX = 1024 * 1024;
 
 export interface KafkaCluster {
   readonly name: string;
@@ -74,7 +74,7 @@ export class KafkaClusterRegistry {
       format: {
         name: DOCUMENT_NAME,
         empty: { clusters: [] },
-        bytesMax: DOCUMENT_BYTES_MAX,
+        bytesMax: KAFKA_DOCUMENT_BYTES_MAX,
         encode: (content) => encodeJson(codec.write(content)),
         decode: (contents) => codec.read(decodeJson(contents)),
         settle: codec.settle,

@@ -38,7 +38,7 @@ interface WrittenDocument extends SubscriptionDocument {
 
 const DOCUMENT_NAME = "schema/subscriptions";
 const EMPTY: SubscriptionDocument = { epoch: 0, subscriptions: [] };
-const DOCUMENT_BYTES_MAX = 1024 * 1024;
+export const SUBSCRIPTIONS_DOCUMENT_BYTES_MAX = 1024 * 1024;
 
 /** The subscriptions of the cluster: one document, changed by compare-and-set. */
 export class SubscriptionRegistry {
@@ -65,7 +65,7 @@ export class SubscriptionRegistry {
       format: {
         name: DOCUMENT_NAME,
         empty: EMPTY,
-        bytesMax: DOCUMENT_BYTES_MAX,
+        bytesMax: SUBSCRIPTIONS_DOCUMENT_BYTES_MAX,
         encode: (content) => encodeJson(codec.write({ ...content, fingerprint })),
         decode: (contents) => readDocument(codec.read(decodeJson(contents)), fingerprint),
         settle: codec.settle,

@@ -28,7 +28,7 @@ import type {
   SubscriptionRegistry,
 } from "./subscription-registry.ts";
 
-const SUBSCRIPTIONS_MAX = 1_000;
+export const SUBSCRIPTIONS_MAX = 1_000;
 /**
  * Maximum time that a seek waits for the nodes to stop reading. Partitions refuse any reader that
  * continues.

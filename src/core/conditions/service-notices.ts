@@ -55,6 +55,14 @@ export const SERVICE_NOTICES = {
     action: '"stet invocations list paused" shows them. Fix the cause, and resume or kill them',
     alertAfter: "1m",
   },
+  // This is no warning either: a cluster can stay near a maximum for months.
+  MAXIMUM_NEAR: {
+    component: "cluster",
+    severity: "notice",
+    meaning: "The cluster has used four fifths of a maximum, beyond which it refuses to add more",
+    action: "Remove what you no longer need, with the command that the message names",
+    alertAfter: "10m",
+  },
   JOURNAL_LONG: {
     component: "invoker",
     severity: "notice",

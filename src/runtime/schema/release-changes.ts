@@ -15,7 +15,7 @@ import {
 import { checkReleaseCompatibility } from "./release-check.ts";
 import { type SchemaDocument, type StoredDeployment, withDeployment } from "./schema-document.ts";
 
-const RUNNING_MAX = 64;
+export const RUNNING_RELEASES_MAX = 64;
 /**
  * The number of ended releases to keep. Older ones are dropped, which does not affect their
  * deployments.
@@ -122,8 +122,11 @@ export function startRelease(
 function requireStartable(document: SchemaDocument, deployment: StoredDeployment): void {
   const [other] = runningBeside(document, deployment);
   if (other !== undefined) throw stillRunning(other);
-  if ((document.releases ?? []).filter(isReleaseRunning).length >= RUNNING_MAX)
-    throw new ServerError("REGISTRY_FULL", `A cluster can have ${RUNNING_MAX} running releases`);
+  if ((document.releases ?? []).filter(isReleaseRunning).length >= RUNNING_RELEASES_MAX)
+    throw new ServerError(
+      "REGISTRY_FULL",
+      `A cluster can have ${RUNNING_RELEASES_MAX} running releases`,
+    );
   if (!stableDeploymentsOf(document).some(({ id }) => id === deployment.id)) return;
   throw new ServerError(
     "RELEASE_INCOMPATIBLE",

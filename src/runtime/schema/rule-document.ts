@@ -162,11 +162,7 @@ export function putRules(
   if (rules.size > RULES_MAX) {
     throw new ServerError("RULE_BOOK_FULL", `rule book is full (${RULES_MAX} rules)`);
   }
-  let zonedBudgets = 0;
-  for (const { flow } of rules.values()) {
-    if (flow?.time_zone !== undefined) zonedBudgets += flow.budgets?.length ?? 0;
-  }
-  if (zonedBudgets > ZONED_BUDGETS_MAX) {
+  if (countZonedBudgets(rules.values()) > ZONED_BUDGETS_MAX) {
     const text = `rule book is full (${ZONED_BUDGETS_MAX} budgets with a time zone)`;
     throw new ServerError("RULE_BOOK_FULL", text);
   }
@@ -305,4 +301,11 @@ export function decodeRuleDocument(contents: Uint8Array): RuleDocument {
   const { formatVersion, pausedQueues = [], ...document } = stored;
   assert(formatVersion === FORMAT_VERSION, "the rule book has a known format version");
   return { ...document, pausedQueues };
+}
+
+export function countZonedBudgets(rules: Iterable<FlowRule>): number {
+  let count = 0;
+  for (const { flow } of rules)
+    if (flow?.time_zone !== undefined) count += flow.budgets?.length ?? 0;
+  return count;
 }

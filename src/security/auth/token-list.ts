@@ -22,7 +22,8 @@ export interface StoredToken {
 /** All tokens of the cluster. The admin API is open while the list is empty. */
 export type TokenList = readonly StoredToken[];
 
-const TOKENS_MAX = 1_000;
+export const TOKENS_MAX = 1_000;
+export const TOKENS_BYTES_MAX = 1024 * 1024;
 const SECRET_BYTES = 32;
 /** The prefix of every token's secret, which lets people and secret scanners recognize a token. */
 export const TOKEN_PREFIX = "stet_";
@@ -54,7 +55,7 @@ const documentSchema = z.object({
 export const TOKEN_DOCUMENT_FORMAT = {
   name: "access/tokens" as const,
   empty: [] as TokenList,
-  bytesMax: 1024 * 1024,
+  bytesMax: TOKENS_BYTES_MAX,
   encode: (tokens: TokenList): Uint8Array => Buffer.from(JSON.stringify({ version: 1, tokens })),
   decode: (contents: Uint8Array): TokenList =>
     documentSchema.parse(JSON.parse(Buffer.from(contents).toString())).tokens,

@@ -1,6 +1,4 @@
-import type { Source } from "./maximum-values.ts";
-
-type Limit = readonly [what: string, source: Source, beyond: string];
+import type { Limit } from "./maximum-values.ts";
 
 export const FLOW_CONTROL: readonly Limit[] = [
   ["rules", ["src/runtime/schema/rule-document.ts", "RULES_MAX"], "RULE_BOOK_FULL"],

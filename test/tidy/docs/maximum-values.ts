@@ -8,6 +8,8 @@ import { ROOT } from "../source-files.ts";
 /** A setting by its key, or a constant by its file and name. */
 export type Source = string | readonly [file: string, name: string];
 
+export type Limit = readonly [what: string, source: Source, beyond: string];
+
 const DEFAULTS = fileSchema.encode(
   inheritSettings(fileSchema.parse({}), { hostName: "the host name" }),
 );

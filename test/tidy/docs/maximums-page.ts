@@ -1,7 +1,19 @@
 import { ACCESS } from "./access-maximums.ts";
 import { FLOW_CONTROL } from "./flow-maximums.ts";
 import { table } from "./markdown.ts";
-import { linked, printSource, type Source } from "./maximum-values.ts";
+import { type Limit, linked, printSource } from "./maximum-values.ts";
+import {
+  ADMIN_REQUESTS,
+  CLUSTER,
+  DEPLOYMENTS,
+  growthSection,
+  MORE_ACCESS,
+  MORE_EVENTS,
+  MORE_FLOW_CONTROL,
+  MORE_STREAMS,
+  MORE_SUBSCRIPTIONS,
+  SCHEDULES,
+} from "./other-maximums.ts";
 import { TOOLS } from "./tool-maximums.ts";
 
 const INTRODUCTION = `# Maximum sizes and counts
@@ -24,8 +36,6 @@ the search for stalls read a long journal in pages of 1 MiB. These hold more of 
 | a restart or rerun from a step, and the check of its state | all the steps that it keeps |
 | the search for deadlocks | the calls that have no result yet, and the ids of all callees |
 | the history of an object's state | 16 MiB of a journal's values, and 120 bytes of each other |`;
-
-type Limit = readonly [what: string, source: Source, beyond: string];
 
 const CALLS: readonly Limit[] = [
   ["body of a call", "ingress.request-size-limit", "PAYLOAD_TOO_LARGE"],
@@ -176,7 +186,7 @@ const SUBSCRIPTIONS: readonly Limit[] = [
   ],
   [
     "all subscriptions with their options",
-    ["src/connectors/subscriptions/subscription-registry.ts", "DOCUMENT_BYTES_MAX"],
+    ["src/connectors/subscriptions/subscription-registry.ts", "SUBSCRIPTIONS_DOCUMENT_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
   [
@@ -186,7 +196,7 @@ const SUBSCRIPTIONS: readonly Limit[] = [
   ],
   [
     "properties of all Kafka clusters",
-    ["src/connectors/kafka/cluster-registry.ts", "DOCUMENT_BYTES_MAX"],
+    ["src/connectors/kafka/cluster-registry.ts", "KAFKA_DOCUMENT_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
   [
@@ -221,7 +231,11 @@ const EVENTS: readonly Limit[] = [
     ["src/connectors/events/events-document.ts", "DESTINATIONS_MAX"],
     "EVENT_SETTINGS_FULL",
   ],
-  ["event rules", ["src/connectors/events/events-document.ts", "RULES_MAX"], "EVENT_SETTINGS_FULL"],
+  [
+    "event rules",
+    ["src/connectors/events/events-document.ts", "EVENT_RULES_MAX"],
+    "EVENT_SETTINGS_FULL",
+  ],
   [
     "a result in the event of a rule",
     ["src/core/state-machine/event-rules.ts", "RESULT_BYTES_MAX"],
@@ -522,9 +536,32 @@ const OBJECT_LISTS: readonly Limit[] = [
   ],
 ];
 
+const BEFORE_JOURNALS = { Calls: CALLS, Handlers: HANDLERS };
+const AFTER_JOURNALS = {
+  Deployments: DEPLOYMENTS,
+  "Flow control": [...FLOW_CONTROL, ...MORE_FLOW_CONTROL],
+  Schedules: SCHEDULES,
+  Subscriptions: [...SUBSCRIPTIONS, ...MORE_SUBSCRIPTIONS],
+  "Outgoing events": [...EVENTS, ...MORE_EVENTS],
+  Streams: [...STREAMS, ...MORE_STREAMS],
+  "State that expires": EXPIRY,
+  "Lists of objects": OBJECT_LISTS,
+  "MCP tools": TOOLS,
+  Tokens: [...ACCESS, ...MORE_ACCESS],
+  Cluster: CLUSTER,
+  Backups: BACKUPS,
+  "Admin API": [...ADMIN, ...ADMIN_REQUESTS],
+};
+
+/** Returns the constants on the page, as "file NAME". */
+export function listedConstants(): ReadonlySet<string> {
+  const limits = Object.values({ ...BEFORE_JOURNALS, ...AFTER_JOURNALS }).flat();
+  return new Set(limits.map(([, source]) => [source].flat().join(" ")));
+}
+
 /** What there may be at most, with what happens beyond. */
 export function maximumsPage(): string {
-  const print = (title: string, limits: readonly Limit[]): string => {
+  const print = ([title, limits]: [string, readonly Limit[]]): string => {
     const rows = limits.map(([what, source, beyond]) => [
       what,
       printSource(source),
@@ -534,18 +571,9 @@ export function maximumsPage(): string {
   };
   return [
     INTRODUCTION,
-    print("Calls", CALLS),
-    print("Handlers", HANDLERS),
+    growthSection(),
+    ...Object.entries(BEFORE_JOURNALS).map(print),
     JOURNALS,
-    print("Flow control", FLOW_CONTROL),
-    print("Subscriptions", SUBSCRIPTIONS),
-    print("Outgoing events", EVENTS),
-    print("Streams", STREAMS),
-    print("State that expires", EXPIRY),
-    print("Lists of objects", OBJECT_LISTS),
-    print("MCP tools", TOOLS),
-    print("Tokens", ACCESS),
-    print("Backups", BACKUPS),
-    print("Admin API", ADMIN),
+    ...Object.entries(AFTER_JOURNALS).map(print),
   ].join("\n\n");
 }

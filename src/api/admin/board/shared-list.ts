@@ -7,7 +7,7 @@ import type { DocumentName } from "#platform/documents/document-table";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 
 const FORMAT_VERSION = 1;
-const LIST_BYTES_MAX = 1024 * 1024;
+export const LIST_BYTES_MAX = 1024 * 1024;
 
 export interface SharedListOptions {
   readonly documents: DocumentStore;
