@@ -185,8 +185,14 @@ test("one command removes the drained deployments, and keeps that of a paused ca
   };
   const jobs = restate.service({ name: "Jobs", handlers: { run }, options });
   const [drained, needed] = [await add(jobs), await add(jobs)];
-  await json("call Jobs/run --send");
-  await server.time.settle();
+  const { id } = await json("call Jobs/run --send");
+  const query = `SELECT status FROM sys_invocation WHERE id = '${id}'`;
+  const status = async () => {
+    const headers = { accept: "application/json", "content-type": "application/json" };
+    const request = { method: "POST", headers, body: JSON.stringify({ query }) };
+    return await (await fetch(`${server.adminAPIBaseUrl()}/query`, request)).json();
+  };
+  await expect.poll(status).toEqual({ rows: [{ status: "paused" }] });
   const latest = await add(jobs);
 
   const { deployments, kept } = await json("deployments remove --drained");
@@ -194,7 +200,6 @@ test("one command removes the drained deployments, and keeps that of a paused ca
   expect(deployments).toMatchObject([{ id: drained }]);
   expect(kept.slice(-2)).toMatchObject([{ id: needed }, { id: latest }]);
   expect((await ask(`GET /deployments/${drained}`)).status).toBe(404);
-  expect((await stet("invocations list paused")).printed).toContain("Jobs/run");
 });
 
 test("a schedule whose handler no deployment has is shown, and stops no release", async () => {

@@ -14,8 +14,8 @@ const BUSY = "TOO_MANY_REQUESTS";
 const GROWTH = `## As a cluster grows
 
 These maximums count what exists now. From four fifths of one, \`stet cluster health\` shows the
-notice \`MAXIMUM_NEAR\`, and its alert fires. The cluster stays healthy. Schedules, nodes and the ids
-of nodes have no maximum.`;
+notice \`MAXIMUM_NEAR\`, and its alert fires. The cluster stays healthy. Schedules, nodes and
+the ids of nodes have no maximum.`;
 
 export function growthSection(): string {
   const rows = MAXIMUMS.map(([what, max, unit, , wayBack]) => [
