@@ -173,7 +173,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     const names = namesOf(deployments, removed);
     const parts = new Map<string, StoredDeployment>();
     const read = async (name: string) => {
-      const part = this.#parts.get(name) ?? (await this.#read(name));
+      const part = this.#parts.get(name) ?? (await this.#read(name, { shares: true }));
       if (part !== undefined) parts.set(name, part);
     };
     await Promise.all(names.map(read));
@@ -249,11 +249,12 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     return name;
   }
 
-  async #read(name: string): Promise<StoredDeployment | undefined> {
+  /** Sharing right after the parse keeps a start from holding all copies of a handler at once. */
+  async #read(name: string, { shares = false } = {}): Promise<StoredDeployment | undefined> {
     const document = await this.#options.documents.get(PART_PREFIX + name);
     if (document === undefined) return undefined;
     const part = this.#codec.read(JSON.parse(gunzipSync(document.contents).toString()));
-    this.#handlers.share(part);
+    if (shares) this.#handlers.share(part);
     this.#names.set(part, name);
     return part;
   }
