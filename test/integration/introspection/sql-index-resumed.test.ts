@@ -3,8 +3,11 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DuckDBInstance } from "@duckdb/node-api";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { Introspection } from "#api/introspection/index";
+import { decodeJson } from "#base/json-bytes";
+import type { InvocationList } from "#core/api-types/lists";
+import { parseFilter } from "#core/filter-words/index";
 import { openRocksDbEngine } from "#engine";
 import { idIn } from "#fixtures/partition-cluster";
 import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
@@ -170,4 +173,45 @@ test("is made anew if its file is of no use", async () => {
   writeFileSync(copied(), "no database");
   await start();
   expect(await isFromFile(expected)).toBe(false);
+});
+
+test("during a first build, a list has the newest of each status, and says so", async () => {
+  const listOf = async (words: string) => {
+    const filter = parseFilter(words);
+    if (!filter.ok) throw new Error(filter.problem);
+    const page = { sort: "newest", after: undefined, limit: 500, patienceMs: 0 } as const;
+    const answer = await indexedCluster.ask({ kind: "list", terms: filter.terms, ...page });
+    const { indexing, invocations } = decodeJson<InvocationList>(answer);
+    return { indexing, rows: invocations.map(({ id, state }) => `${id} ${state}`) };
+  };
+  const SETTLED = "-state:running,queued,failing,waiting";
+  const whole = await listOf(SETTLED);
+  await indexedCluster.close();
+  // The build asks for changes before it reads the store, and again before it ends.
+  const { feed } = life.cluster.node(1).host;
+  const catchUp = feed.catchUp.bind(feed);
+  const [isRead, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  vi.spyOn(feed, "catchUp")
+    .mockImplementationOnce(catchUp)
+    .mockImplementationOnce(async (withAttempts) => {
+      isRead.resolve();
+      await mayEnd.promise;
+      return catchUp(withAttempts);
+    });
+  indexedCluster = life.open(1, true, join(folder, "first"));
+  const counted = rowsOf(indexedCluster, "SELECT count(*) AS count FROM sys_invocation");
+  await isRead.promise;
+
+  const early = await listOf(SETTLED);
+  const all = await listOf("");
+  const excluding = await listOf("-input:p");
+  mayEnd.resolve();
+
+  expect(whole.rows).toContain(`${MARKED} succeeded`);
+  expect(early).toEqual({ indexing: expect.objectContaining({ part: 0.75 }), rows: whole.rows });
+  expect(all.rows).toContain(`${idIn(0, "is held")} running`);
+  expect(new Set(all.rows.map((row) => row.split(" ")[0])).size).toBe(all.rows.length);
+  expect(excluding.rows).toEqual([]);
+  await counted;
+  expect(await listOf(SETTLED)).toEqual({ indexing: null, rows: whole.rows });
 });

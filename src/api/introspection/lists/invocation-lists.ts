@@ -1,7 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { unlessAborted } from "#async/unless-aborted";
 import type { IndexProgress } from "#core/api-types/lists";
-import type { FilterTerm, HandlerStatsQuery, IndexQuery } from "#core/filter-words/index";
+import {
+  type FilterTerm,
+  type HandlerStatsQuery,
+  type IndexQuery,
+  isPayloadField,
+} from "#core/filter-words/index";
 import { formatRfc3339 } from "#core/model/index";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { EngineConnection } from "../engine/engine-connection.ts";
@@ -103,8 +108,8 @@ type PooledQuery = Exclude<IndexQuery, HandlerStatsQuery>;
  * in the query process.
  *
  * Each query first waits briefly for the index to catch up. If the index lags, the response says
- * since when. While the index is still being built, the response covers only the invocations that
- * are running on this node.
+ * since when. While the index is still being built, the response says so, and covers only the
+ * invocations that are running on this node. A list then also has the newest of each status.
  */
 export class InvocationLists {
   readonly #options: InvocationListsOptions;
@@ -187,7 +192,7 @@ export class InvocationLists {
     const isRenewable = "isRenewal" in query || "patienceMs" in query;
     const { patienceMs: timeoutMs } = isRenewable ? query : {};
     const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(timeoutMs, requestedAtMs));
-    // Fall back to this node's running invocations only while the SQL index is being built. A stale
+    // Fall back to a part of the invocations only while the SQL index is being built. A stale
     // index, as when a partition has no leader, is still used.
     if (!isCaughtUp && sqlIndex.progress.state !== "ready") {
       const answer = this.#answerInFlight(connection, query, limits);
@@ -238,17 +243,21 @@ export class InvocationLists {
     return this.#print(answer, isSearched ? null : this.#indexing(lost.part, limits));
   }
 
-  /** Answers from the invocations that are running on this node, while the index is being built. */
+  /** Answers from the few invocations that are known while the index is being built. */
   async #answerInFlight(
     connection: EngineConnection,
     query: PooledQuery,
     limits: TokenRestrictions | undefined,
   ): Promise<Answer> {
-    const { sqlIndex, tableContext: context } = this.#options;
+    const { sqlIndex, tableContext } = this.#options;
+    // Only the index can tell that an input or a result lacks a text.
+    const needsIndex = "terms" in query && query.terms.some(excludesPayloads);
     await fillTempInvocationTable(connection, {
       name: IN_FLIGHT,
-      bytes: await sqlIndex.readInFlight(),
-      tableContext: context,
+      bytes: needsIndex ? new Uint8Array(0) : await sqlIndex.readInFlight(),
+      // Rates and shares of a few ended invocations would mislead, so only lists get them.
+      others: query.kind === "list" && !needsIndex ? (sqlIndex.newest?.rows ?? []) : [],
+      tableContext: { ...tableContext, showError: sqlIndex.showError },
     });
     const read = (sql: string) => connection.readRows(sql);
     const source: InvocationRowSource = {
@@ -285,6 +294,10 @@ export class InvocationLists {
     const buildMs = Math.max(timeoutMs, this.#resumedAtMs - performance.now());
     return Promise.race([isFresh, sleep(isBuilt ? INDEX_WAIT_MS : buildMs, false)]);
   }
+}
+
+function excludesPayloads({ field, isNot }: FilterTerm): boolean {
+  return isNot && isPayloadField(field);
 }
 
 function tableWithin(table: string, limits: TokenRestrictions | undefined): string {

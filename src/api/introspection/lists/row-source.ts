@@ -12,7 +12,7 @@ export type Row = Readonly<Record<string, unknown>>;
 export interface InvocationRowSource {
   /** The table's name or subquery, for use in FROM. */
   readonly table: string;
-  /** False if the table has only the invocations that are running on this node. */
+  /** False if the table has only some invocations, since the index is being built. */
   readonly isWhole: boolean;
   /** For each filter term that searches inputs or results, the SQL that selects its matches. */
   readonly found?: ReadonlyMap<FilterTerm, string> | undefined;

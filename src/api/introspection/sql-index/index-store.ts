@@ -13,6 +13,7 @@ import type { TableContext } from "../table.ts";
 import { CHUNK_ROWS } from "./column-buffer.ts";
 import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";
+import { nameOfId } from "./newest-rows.ts";
 import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
 import type { IndexChangeBatch, PendingRow } from "./pending-changes.ts";
 import { compileCellSetter, RowAppender } from "./row-appender.ts";
@@ -429,15 +430,25 @@ export class SqlIndexStore {
 
 /**
  * Creates a temporary table with the columns of the index, and fills it with rows that the node has
- * sent.
+ * sent in `bytes`. It adds those of `others` that the node has not sent.
  */
 export async function fillTempInvocationTable(
   connection: EngineConnection,
-  rows: { readonly name: string; readonly bytes: Uint8Array; readonly tableContext: TableContext },
+  rows: {
+    readonly name: string;
+    readonly bytes: Uint8Array;
+    readonly others: readonly RowChange[];
+    readonly tableContext: TableContext;
+  },
 ): Promise<void> {
   await connection.run(`CREATE OR REPLACE TEMP TABLE ${rows.name} (${DESCRIBED})`);
   const appender = new RowAppender(await connection.appendTo(rows.name, "temp"), COLUMNS);
-  forEachRowChange(rows.bytes, (change) => void addRow(appender, change, rows));
+  const sent = new Set<string>();
+  forEachRowChange(rows.bytes, (change) => {
+    sent.add(nameOfId(change.id));
+    addRow(appender, change, rows);
+  });
+  for (const row of rows.others) if (!sent.has(nameOfId(row.id))) addRow(appender, row, rows);
   appender.close();
 }
 

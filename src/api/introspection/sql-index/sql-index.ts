@@ -20,8 +20,10 @@ import {
   type ToSqlIndex,
 } from "./index-protocol.ts";
 import { SqlIndexStore } from "./index-store.ts";
+import { NewestRows } from "./newest-rows.ts";
 import type { PayloadTablePosition } from "./payload-table.ts";
 import { type IndexChangeBatch, PendingChanges } from "./pending-changes.ts";
+import { type ReadResult, reach, unique } from "./read-result.ts";
 import { type ErrorDisplayMapper, redactFailure } from "./shown-errors.ts";
 import type { IndexChangeKind } from "./state-marks.ts";
 
@@ -62,16 +64,6 @@ export interface SqlIndexProgress {
 interface SavedCopy {
   readonly store: SqlIndexStore;
   readonly states: ReadonlyMap<number, ChangeNotePosition>;
-}
-
-/** The outcome of reading partitions, apart from their rows. */
-interface ReadResult {
-  /** All partitions that are read. */
-  readonly partitionIds: ReadonlySet<number>;
-  /** Partitions of which only the changed rows were read, since the index had the rest. */
-  readonly keptIds: Set<number>;
-  /** The log position that the index reaches for each partition. */
-  readonly states: Map<number, ChangeNotePosition>;
 }
 
 type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
@@ -163,6 +155,11 @@ export class SqlIndex {
   #trimTimer: NodeJS.Timeout | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
   progress: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
+  /** The rows that lists show during a first build. Undefined at other times. */
+  newest: NewestRows | undefined;
+  /** Prepares an error for rows that stay in memory. */
+  readonly showError: ErrorDisplayMapper = (failure, isStored) =>
+    (isStored && this.#openError?.(failure)) || failure;
 
   constructor(options: SqlIndexOptions) {
     this.#options = options;
@@ -265,6 +262,7 @@ export class SqlIndex {
     }
     await this.#merge(store);
     this.progress = { ...this.progress, state: "ready" };
+    this.newest = undefined;
     return true;
   }
 
@@ -296,6 +294,7 @@ export class SqlIndex {
     const store = saved?.store ?? (await this.#create(connection));
     this.#store = store;
     this.#saved = saved?.states ?? NO_STATES;
+    this.newest = saved === undefined ? new NewestRows() : undefined;
     const { keys } = await this.#request({ ask: "begin", isResumed: saved !== undefined });
     this.#openError =
       keys && (await import("#security/encryption/index")).createFailureDecryptor(keys);
@@ -306,8 +305,7 @@ export class SqlIndex {
     const { paths, tableContext } = this.#options;
     if (!this.#isFile) {
       await connection.run(`ATTACH ':memory:' AS ${SQL_INDEX_DATABASE} (COMPRESS)`);
-      const showError: ErrorDisplayMapper = (failure, isStored) =>
-        (isStored && this.#openError?.(failure)) || failure;
+      const { showError } = this;
       const store = new SqlIndexStore(connection, { ...tableContext, showError }, false);
       await store.create();
       return store;
@@ -370,6 +368,10 @@ export class SqlIndex {
       directory === undefined ? undefined : await openStoredInvocationReader(directory, wanted);
     const result: ReadResult = { partitionIds, keptIds: new Set(), states: new Map() };
     try {
+      await this.newest?.scan(stored, storedIds, async () => {
+        await this.#pause();
+        if (this.#isFull(store)) await this.#mergeWhileReading(store, result);
+      });
       for (const [index, partitionId] of [...partitionIds].entries()) {
         this.progress = { ...this.progress, part: index / partitionIds.size };
         const isStored = stored !== undefined && storedIds.includes(partitionId);
@@ -441,6 +443,11 @@ export class SqlIndex {
   async #endTurn(): Promise<void> {
     this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
     this.#requireMemoryFor(this.progress.rows);
+    await this.#pause();
+  }
+
+  /** Lets lists go first, and calls too if the node is busy. */
+  async #pause(): Promise<void> {
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#others;
     if (performance.now() - this.#restedAtMs < INDEX_WORK_SLICE_MS) return;
@@ -535,6 +542,7 @@ export class SqlIndex {
   }
 
   #addChanges(bytes: Uint8Array): void {
+    this.newest?.addChanges(bytes);
     this.#pending.add(bytes, (row) => this.#found?.add(row));
     this.#onChanges?.();
     const store = this.#store;
@@ -559,6 +567,7 @@ export class SqlIndex {
     if (error !== undefined && !mayBeginAgain)
       this.#backoffUntilMs = performance.now() + BACKOFF_MS;
     this.progress = { state: "off", part: 0, rows: 0 };
+    this.newest = undefined;
     const store = this.#store;
     this.#store = undefined;
     this.#refresh = undefined;
@@ -579,20 +588,4 @@ export class SqlIndex {
     this.#options.send({ kind: "index-request", requestId, request });
     return answer.promise;
   }
-}
-
-/**
- * Records the log positions that merged changes have reached. It keeps the higher position of each
- * partition, since changes may be older than the scanned rows.
- */
-function reach({ states }: ReadResult, reached: ReadonlyMap<number, ChangeNotePosition>): void {
-  for (const [partitionId, state] of reached) {
-    if (state.index >= (states.get(partitionId)?.index ?? 0)) states.set(partitionId, state);
-  }
-}
-
-/** Returns each id once, in the order of the store. */
-function unique(ids: readonly Uint8Array[]): readonly Uint8Array[] {
-  const names = new Set(ids.map((id) => Buffer.from(id).toString("latin1")));
-  return [...names].sort().map((name) => Buffer.from(name, "latin1"));
 }

@@ -23,7 +23,8 @@ interface HeadProps {
 
 /** The list's title, such as `12 failing runs contain sofa`, followed by the total count. */
 export function ListTitle({ words, answer }: HeadProps) {
-  if (answer === undefined) return <h1 class="soft">Runs</h1>;
+  // The counts say nothing about all runs until the index is built.
+  if (answer?.indexing !== null) return <h1 class="soft">Runs</h1>;
   const { count, total } = answer;
   const [state, ...others] = INVOCATION_STATES.filter((each) => filterAllowsState(words, each));
   const [text, ...more] = searchPatternsOf(words);
@@ -87,7 +88,7 @@ export function StateFilterBar({ words, answer }: HeadProps) {
           style={{ flexGrow: 10 * Math.sqrt((counts[state] ?? 0) / most) }}
           onClick={() => applyRunFilter(withStateFilter(words, isOnly(state) ? undefined : state))}
         >
-          <b>{formatCount(counts[state] ?? 0)}</b> {state}
+          <b>{`${formatCount(counts[state] ?? 0)}${answer?.indexing ? "+" : ""}`}</b> {state}
         </button>
       ))}
     </div>

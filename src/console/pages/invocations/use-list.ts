@@ -24,12 +24,14 @@ export function useRunList({ words, sort, isRead }: ListOptions) {
   const nextPage = useSignal<string | null | undefined>(undefined);
   const seen = useRef<ReadonlySet<string>>(new Set());
   const held = useSignal(0);
+  const { value: answer, problem } = state.value;
+  // Pages that were read while the index was being built have gaps, so they go when it is complete.
+  const isPartial = Boolean(answer?.indexing);
   useEffect(() => {
     older.value = [];
     nextPage.value = undefined;
     seen.current = new Set();
-  }, [words, sort]);
-  const { value: answer, problem } = state.value;
+  }, [words, sort, isPartial]);
   const newest = answer?.invocations ?? [];
   const known = new Set(newest.map(({ id }) => id));
   const all = [...newest, ...older.value.filter(({ id }) => !known.has(id))];

@@ -3,7 +3,7 @@ import { formatCount } from "../../model/format.ts";
 
 /**
  * Shows the progress of building the invocation index. Until it is complete, counts are too low and
- * ended runs are missing.
+ * runs are missing.
  */
 export function IndexingNotice({ indexing }: { readonly indexing: State | null }) {
   if (indexing === null) return null;
@@ -11,7 +11,7 @@ export function IndexingNotice({ indexing }: { readonly indexing: State | null }
   const percent = Math.floor(part * 100);
   return (
     <p class="soft small" role="status">
-      Counts are incomplete, and ended runs are missing: the index is {percent} % built
+      Counts are incomplete, and runs are missing: the index is {percent} % built
       {invocations > 0 && `, ${formatCount(invocations)} so far`}.
     </p>
   );

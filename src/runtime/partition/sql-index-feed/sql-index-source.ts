@@ -43,6 +43,11 @@ export function toInvocationRow(
 /** Reads, in pages, the current invocations in a store that another process writes. */
 export interface StoredInvocationReader {
   of(partitionId: number): AsyncIterable<readonly StoredIndexRow[]>;
+  /** Like `of`, but only the invocations whose encoded status is wanted, and without inputs. */
+  matching(
+    partitionId: number,
+    isWanted: (status: Uint8Array) => boolean,
+  ): AsyncIterable<readonly StoredIndexRow[]>;
   /** Reads the invocations with these ids, skipping those that do not exist. */
   some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredIndexRow[]>;
   /**
@@ -70,6 +75,8 @@ export async function openStoredInvocationReader(
   const tables = (partitionId: number) => new PartitionTables(reader, partitionId);
   return {
     of: (partitionId) => readStoredIndexRows(tables(partitionId), wanted),
+    matching: (partitionId, isWanted) =>
+      readStoredIndexRows(tables(partitionId), { withInputs: false, isWanted }),
     some: (partitionId, ids) => readStoredIndexRowsById(tables(partitionId), ids, wanted),
     stateOf: (partitionId) => tables(partitionId).notedState(),
     changedSince: (partitionId, state) => tables(partitionId).changedSince(state),

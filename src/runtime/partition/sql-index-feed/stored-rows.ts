@@ -22,6 +22,8 @@ export interface StoredIndexRow extends Omit<StoredInvocation, "row"> {
 /** Selects what the SQL index needs besides statuses. */
 export interface StoredIndexRowOptions {
   readonly withInputs: boolean;
+  /** Selects invocations by their encoded status, so a page may be empty. The default is all. */
+  readonly isWanted?: (status: Uint8Array) => boolean;
 }
 
 type Page = readonly StoredIndexRow[];
@@ -76,9 +78,10 @@ export async function* readStoredIndexRowsById(
 
 async function complete(
   tables: PartitionTables,
-  rows: readonly StoredInvocation[],
-  { withInputs }: StoredIndexRowOptions,
+  all: readonly StoredInvocation[],
+  { withInputs, isWanted }: StoredIndexRowOptions,
 ): Promise<Page> {
+  const rows = isWanted === undefined ? all : all.filter(({ status }) => isWanted(status));
   const lacking = withInputs ? rows.filter(({ row }) => !rowHasJournal(row)) : [];
   const apart = new Map(lacking.map(({ id, row }) => [id, row]));
   for await (const [id, input] of tables.firstEntries([...apart.keys()])) {
