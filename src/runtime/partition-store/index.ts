@@ -34,6 +34,7 @@ export {
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
 export { AdaptivePageSize } from "./reads/large-rows.ts";
+export { findLikelyListedIds } from "./reads/likely-listed.ts";
 export { isJournalRetained } from "./reads/payload-rows.ts";
 export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
 export type { ChangeFeedRows } from "./rows/change-rows.ts";

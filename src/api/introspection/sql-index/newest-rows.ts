@@ -4,13 +4,12 @@ import {
   type RowChange,
   readIndexRow,
   type StoredIndexRow,
-  type StoredInvocationReader,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
 
-/** The number of invocations that lists get of each stored status. It is their longest page. */
+/** The most invocations that lists get of each stored status. It is their longest page. */
 export const NEWEST_ROWS_MAX = 500;
-/** The scan ends early once this many stored invocations have changed beside it. */
-export const CHANGED_IDS_MAX = 200_000;
+/** After changes of this many stored invocations, only further changes add rows. */
+export const CHANGED_IDS_MAX = 100_000;
 const EMPTY = new Uint8Array(0);
 
 interface KeptRow {
@@ -29,15 +28,14 @@ interface Group {
  * Holds the newest invocations of each stored status, which lists show while the SQL index is being
  * built. Each status has its own share, so that many sleeping calls hide no paused one.
  *
- * The store has no order of time, so `scan` reads all statuses once. That is far quicker than the
- * build, since it keeps few of them. The node's changes keep those current: a row may be missing,
- * but is never older than the last change that has arrived.
+ * It gets the rows that the build reads, and the node's changes keep them current: a row may be
+ * missing, but is never older than the last change that has arrived.
  */
 export class NewestRows {
   readonly #groups = new Map<InvocationStatus["kind"], Group>();
-  /** The scan may read outdated rows of these invocations. Undefined once it has ended. */
+  /** The build may read outdated rows of these invocations. Undefined if they are too many. */
   #changedIds: Set<string> | undefined = new Set();
-  /** The scan may read outdated rows of these partitions. */
+  /** The build may read outdated rows of these partitions. */
   readonly #resetIds = new Set<number>();
 
   /** Returns at most `NEWEST_ROWS_MAX` rows of each stored status. */
@@ -62,32 +60,12 @@ export class NewestRows {
     if ((this.#changedIds?.size ?? 0) >= CHANGED_IDS_MAX) this.#changedIds = undefined;
   }
 
-  /**
-   * Reads the newest rows of partitions in this node's store. Only the first call reads anything.
-   * @param stored undefined if the store is in memory, where this process cannot read it
-   * @param pause is awaited after each page
-   */
-  async scan(
-    stored: Pick<StoredInvocationReader, "matching"> | undefined,
-    partitionIds: readonly number[],
-    pause: () => Promise<void>,
-  ): Promise<void> {
-    const isWanted = (row: Uint8Array) => this.#groupFor(readIndexRow(row).status) !== undefined;
-    for (const partitionId of partitionIds) {
-      if (stored === undefined || this.#changedIds === undefined) break;
-      for await (const page of stored.matching(partitionId, isWanted)) {
-        if (this.#changedIds === undefined || this.#resetIds.has(partitionId)) break;
-        this.#addScanned(page, partitionId);
-        await pause();
-      }
-    }
-    this.#changedIds = undefined;
-  }
-
-  #addScanned(page: readonly StoredIndexRow[], partitionId: number): void {
+  /** Adds rows that were read from the store, unless a change may have outdated them. */
+  addStored(page: readonly StoredIndexRow[], partitionId: number): void {
+    if (this.#changedIds === undefined || this.#resetIds.has(partitionId)) return;
     for (const row of page) {
       const name = nameOfId(row.id);
-      if (this.#changedIds?.has(name) !== true) this.#put(name, { ...row, partitionId });
+      if (!this.#changedIds.has(name)) this.#put(name, { ...row, partitionId });
     }
   }
 

@@ -368,10 +368,12 @@ export class SqlIndex {
       directory === undefined ? undefined : await openStoredInvocationReader(directory, wanted);
     const result: ReadResult = { partitionIds, keptIds: new Set(), states: new Map() };
     try {
-      await this.newest?.scan(stored, storedIds, async () => {
-        await this.#pause();
+      for (const partitionId of this.newest === undefined ? [] : storedIds) {
+        for await (const page of stored?.likelyListed(partitionId, Date.now()) ?? []) {
+          this.newest?.addStored(page, partitionId);
+        }
         if (this.#isFull(store)) await this.#mergeWhileReading(store, result);
-      });
+      }
       for (const [index, partitionId] of [...partitionIds].entries()) {
         this.progress = { ...this.progress, part: index / partitionIds.size };
         const isStored = stored !== undefined && storedIds.includes(partitionId);
@@ -433,6 +435,7 @@ export class SqlIndex {
   }
 
   async #addFound(page: readonly StoredIndexRow[], partitionId: number): Promise<void> {
+    this.newest?.addStored(page, partitionId);
     for (const { id, status, awaits } of page) {
       const kind = "found";
       this.#found?.add({ kind, id, status, awaits, partitionId, beforeMs: 0, attempt: EMPTY });
@@ -443,11 +446,6 @@ export class SqlIndex {
   async #endTurn(): Promise<void> {
     this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
     this.#requireMemoryFor(this.progress.rows);
-    await this.#pause();
-  }
-
-  /** Lets lists go first, and calls too if the node is busy. */
-  async #pause(): Promise<void> {
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#others;
     if (performance.now() - this.#restedAtMs < INDEX_WORK_SLICE_MS) return;

@@ -79,7 +79,7 @@ function InvocationListPage() {
     { key: "Escape", does: "close what is open", run: leave },
   ]);
   const operation = query.get("operation");
-  const counts = answer?.over_time?.counts ?? [];
+  const counts = (answer?.indexing === null && answer.over_time?.counts) || [];
   return (
     <>
       <div class="list-head">

@@ -2,7 +2,11 @@
 import { decode } from "#base/wire-codec";
 import { type InvocationStatus, invocationIdFromBytes } from "#core/model/index";
 import { openRocksDbReader } from "#engine";
-import { type ChangeNotePosition, PartitionTables } from "#runtime/partition-store/index";
+import {
+  type ChangeNotePosition,
+  findLikelyListedIds,
+  PartitionTables,
+} from "#runtime/partition-store/index";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { InvocationRow } from "../client.ts";
 import { invocationRow } from "../invocation-row.ts";
@@ -43,11 +47,8 @@ export function toInvocationRow(
 /** Reads, in pages, the current invocations in a store that another process writes. */
 export interface StoredInvocationReader {
   of(partitionId: number): AsyncIterable<readonly StoredIndexRow[]>;
-  /** Like `of`, but only the invocations whose encoded status is wanted, and without inputs. */
-  matching(
-    partitionId: number,
-    isWanted: (status: Uint8Array) => boolean,
-  ): AsyncIterable<readonly StoredIndexRow[]>;
+  /** Reads, without inputs, a bounded number of lately ended and unfinished invocations. */
+  likelyListed(partitionId: number, nowMs: number): AsyncIterable<readonly StoredIndexRow[]>;
   /** Reads the invocations with these ids, skipping those that do not exist. */
   some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredIndexRow[]>;
   /**
@@ -75,8 +76,10 @@ export async function openStoredInvocationReader(
   const tables = (partitionId: number) => new PartitionTables(reader, partitionId);
   return {
     of: (partitionId) => readStoredIndexRows(tables(partitionId), wanted),
-    matching: (partitionId, isWanted) =>
-      readStoredIndexRows(tables(partitionId), { withInputs: false, isWanted }),
+    async *likelyListed(partitionId, nowMs) {
+      const ids = await findLikelyListedIds(reader, partitionId, nowMs);
+      yield* readStoredIndexRowsById(tables(partitionId), ids, { withInputs: false });
+    },
     some: (partitionId, ids) => readStoredIndexRowsById(tables(partitionId), ids, wanted),
     stateOf: (partitionId) => tables(partitionId).notedState(),
     changedSince: (partitionId, state) => tables(partitionId).changedSince(state),

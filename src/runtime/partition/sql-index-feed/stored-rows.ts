@@ -22,8 +22,6 @@ export interface StoredIndexRow extends Omit<StoredInvocation, "row"> {
 /** Selects what the SQL index needs besides statuses. */
 export interface StoredIndexRowOptions {
   readonly withInputs: boolean;
-  /** Selects invocations by their encoded status, so a page may be empty. The default is all. */
-  readonly isWanted?: (status: Uint8Array) => boolean;
 }
 
 type Page = readonly StoredIndexRow[];
@@ -78,10 +76,9 @@ export async function* readStoredIndexRowsById(
 
 async function complete(
   tables: PartitionTables,
-  all: readonly StoredInvocation[],
-  { withInputs, isWanted }: StoredIndexRowOptions,
+  rows: readonly StoredInvocation[],
+  { withInputs }: StoredIndexRowOptions,
 ): Promise<Page> {
-  const rows = isWanted === undefined ? all : all.filter(({ status }) => isWanted(status));
   const lacking = withInputs ? rows.filter(({ row }) => !rowHasJournal(row)) : [];
   const apart = new Map(lacking.map(({ id, row }) => [id, row]));
   for await (const [id, input] of tables.firstEntries([...apart.keys()])) {

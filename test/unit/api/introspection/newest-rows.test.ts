@@ -1,5 +1,5 @@
 // While the index is being built, lists may lack invocations, but never show outdated ones.
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import {
   CHANGED_IDS_MAX,
   NEWEST_ROWS_MAX,
@@ -47,34 +47,26 @@ function changes(kind: RowChange["kind"], rows: readonly Row[], partitionId = 0)
   return writer.take();
 }
 
-/** Scans partitions that have one row in each page. */
-function scan(newest: NewestRows, partitions: Row[][], pause = async () => undefined) {
-  async function* matching(partitionId: number, isWanted: (status: Uint8Array) => boolean) {
-    for (const each of partitions[partitionId] ?? []) yield isWanted(each.status) ? [each] : [];
-  }
-  return newest.scan({ matching }, [...partitions.keys()], pause);
-}
-
 function shown({ rows }: NewestRows): string[] {
   const statuses = rows.map((each) => readIndexRow(each.status).status);
   return statuses.map(({ kind, metadata }) => `${kind} ${metadata.createdAtMs}`).sort();
 }
 
-test("many invocations of one status leave the newest, and hide none of another", async () => {
+test("many invocations of one status leave the newest, and hide none of another", () => {
   const count = 5 * NEWEST_ROWS_MAX + 3;
   const times = Array.from({ length: count }, (_, n) => 10_000 + ((n * 7_919) % count));
   const newest = new NewestRows();
 
-  await scan(newest, [times.map((atMs) => row("scheduled", atMs)), [row("paused", 1)]]);
+  newest.addStored([...times.map((atMs) => row("scheduled", atMs)), row("paused", 1)], 0);
 
   const last = times.toSorted().slice(-NEWEST_ROWS_MAX);
   expect(shown(newest)).toEqual(["paused 1", ...last.map((atMs) => `scheduled ${atMs}`)]);
 });
 
-test.each(["before", "after"])("changes that arrive %s the scan's rows win", async (when) => {
+test.each(["before", "after"])("changes that arrive %s the store's rows win", (when) => {
   const newest = new NewestRows();
   const stored = [1, 2, 3, 4].map((atMs) => row("scheduled", atMs));
-  if (when === "after") await scan(newest, [stored]);
+  if (when === "after") newest.addStored(stored, 0);
 
   for (const bytes of [
     changes("written", [row("paused", 1), row("invoked", 2)]),
@@ -84,40 +76,41 @@ test.each(["before", "after"])("changes that arrive %s the scan's rows win", asy
     newest.addChanges(bytes);
     bytes.fill(0);
   }
-  await scan(newest, [stored]);
+  if (when === "before") newest.addStored(stored, 0);
 
   expect(shown(newest)).toEqual(["paused 1", "scheduled 4", "scheduled 5"]);
 });
 
-test("an invocation in the invoker is kept only if its row says that it fails", async () => {
+test("an invocation in the invoker is kept only if its row says that it fails", () => {
   const newest = new NewestRows();
 
-  await scan(newest, [[row("invoked", 1), row("invoked", 2, { retry: RETRY })]]);
+  newest.addStored([row("invoked", 1), row("invoked", 2, { retry: RETRY })], 0);
 
   expect(shown(newest)).toEqual(["invoked 2"]);
 });
 
-test("a partition that is reset loses its rows, and the scan adds no more of them", async () => {
+test("a partition that is reset loses its rows, and gets no more from the store", () => {
   const newest = new NewestRows();
-  const reset = changes("reset", [{ id: EMPTY, awaits: 0, status: EMPTY }], 1);
-  let pages = 0;
+  newest.addStored([row("paused", 1)], 0);
+  newest.addStored([row("paused", 2)], 1);
 
-  await scan(newest, [[row("paused", 1)], [row("paused", 2), row("paused", 3)]], async () => {
-    if (++pages === 2) newest.addChanges(reset);
-  });
+  newest.addChanges(changes("reset", [{ id: EMPTY, awaits: 0, status: EMPTY }], 1));
+  newest.addStored([row("paused", 3)], 1);
 
   expect(shown(newest)).toEqual(["paused 1"]);
 });
 
-test("the scan ends when too many invocations have changed beside it", async () => {
+test("after too many changes, only further changes add rows", () => {
   const newest = new NewestRows();
   const removed = Array.from({ length: CHANGED_IDS_MAX }, (_, n) => {
     return { id: Buffer.from(`x${n}`.padStart(24)), awaits: 0, status: EMPTY };
   });
-  const pause = vi.fn(async () => void newest.addChanges(changes("removed", removed)));
 
-  await scan(newest, [[row("paused", 1), row("paused", 2)], [row("paused", 3)]], pause);
+  newest.addChanges(changes("removed", removed.slice(1)));
+  newest.addStored([row("paused", 1)], 0);
+  newest.addChanges(changes("removed", removed.slice(0, 1)));
+  newest.addStored([row("paused", 2)], 0);
+  newest.addChanges(changes("written", [row("paused", 3)]));
 
-  expect(shown(newest)).toEqual(["paused 1"]);
-  expect(pause).toHaveBeenCalledTimes(1);
+  expect(shown(newest)).toEqual(["paused 1", "paused 3"]);
 });
