@@ -74,7 +74,7 @@ export const adminSection = z
               "it; the rest of the index is on disk. By default 96 MiB. Where contents are " +
               "encrypted, it is 300 MB, and the index stays in memory as long as it fits. It " +
               "does not bound the query process, which takes 140 MiB itself, and up to 300 MiB " +
-              "more while it updates the index.",
+              "more while it updates the index. The first build of a large index takes more.",
           ),
         timeout: duration({ min: 1, max: 86_400_000 })
           .default(60_000)

@@ -24,7 +24,9 @@ An index answers queries on the tables of invocations: counting a million takes 
 node builds its own, in the folder \`sql\` of its data directory; it takes
 [CPU time](reference/performance.md#what-features-cost), memory and disk.
 The first query or list builds the index. Queries wait meanwhile, and \`stet sql\` shows the
-progress. Calls come first: beside a busy node, building rests three quarters of the time.
+progress. The console's list shows the latest and many unfinished invocations within seconds, and
+says that it is incomplete. The build takes about 140 s of CPU time per million invocations.
+Calls come first: beside a busy node, building rests three quarters of the time.
 After a restart or a crash, the node resumes from the saved part. It deletes the index
 after a week without queries. With
 [\`admin.prebuild-sql-index\`](configuration.md#adminprebuild-sql-index), a node that has about
@@ -56,7 +58,8 @@ Between queries, the index keeps no more than
 disk. After 30 seconds without use, it keeps a third of the budget. That budget bounds only the
 cached part of the index. On top come 140 MiB for the process itself, and up to 300 MiB while it
 builds or updates the index: with the default of 96 MiB, expect
-peaks of 500 MiB without any query.
+peaks of 500 MiB without any query. The peak of the first build grows with the store, and can be
+higher: 400 MiB for 200,000 invocations, and 750 MB for 1.2 million.
 In a container, the process also ends whenever it takes more than the nodes leave of the memory
 limit. The next query starts it again.
 
