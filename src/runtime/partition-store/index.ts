@@ -35,6 +35,7 @@ export {
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
 export { AdaptivePageSize } from "./reads/large-rows.ts";
+export { findLikelyListedIds } from "./reads/likely-listed.ts";
 export { isJournalRetained } from "./reads/payload-rows.ts";
 export { PacedReader, type ReadPace } from "./reads/paced-reader.ts";
 export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
