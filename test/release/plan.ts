@@ -51,6 +51,7 @@ export const LANES: Readonly<Record<string, Lane>> = {
   "integration-long": "alone",
   "production-day": "alone",
   ordinary: "alone",
+  "old-cluster": "alone",
   kubernetes: "alone",
 };
 

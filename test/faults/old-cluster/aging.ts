@@ -60,7 +60,7 @@ export async function age(
   return keyed;
 }
 
-/** Of ten calls, four go to objects, three have an idempotency key, and one fails. */
+/** Of ten calls, four go to objects, three name an idempotency key, and one fails. */
 async function seed(site: Site): Promise<void> {
   await forEachNumber(SEEDS.ended, 16, (number) => {
     const body = orderOf(`seed-${number}`);
@@ -80,7 +80,7 @@ async function seed(site: Site): Promise<void> {
  * The copies are in no log, so a new replica must not start from the first entry. Large calls that
  * leave no rows fill the logs until each replica has truncated its own, as in any old cluster.
  */
-async function truncateLogs(site: Site): Promise<void> {
+export async function truncateLogs(site: Site): Promise<void> {
   const readFirstIndexes = async () =>
     (await readStatus(site.cluster)).nodes.flatMap(({ report }) => {
       if (report === undefined) throw new Error("A node does not report");

@@ -46,7 +46,7 @@ export interface CopyCounts {
   readonly tenants: number;
 }
 
-/** A copy that a caller can ask for again by its idempotency key. */
+/** A copy of `Orders/place` that a caller can ask for again by its idempotency key. */
 export interface KeyedCopy {
   readonly id: InvocationId;
   readonly idempotencyKey: string;
@@ -129,7 +129,8 @@ async function readInvocations(engine: KeyValueEngine): Promise<InvocationTempla
   const templates = new Map<InvocationId, InvocationTemplate>();
   for await (const { key, value } of rowsOf(engine, TABLES.invocation)) {
     const status = decode(statusCodec, statusInRow(value));
-    if (status.kind !== "completed") continue;
+    // The calls that have filled the log are no templates.
+    if (status.kind !== "completed" || status.metadata.target.handler === "forget") continue;
     const entries = journalEntriesInRow(value);
     templates.set(invocationIdOfKey(key), { status, entries, runs: [], expiries: [] });
   }
@@ -210,6 +211,7 @@ function copyInvocation(
     const copy = { ...timer, timeMs: timer.timeMs - ageMs, invocationId: id } as AnyTimer;
     put(timerKey(tablePrefix(partitionId, TABLES.expiry), copy), value);
   }
+  if (target.handler !== "place") return undefined;
   if (idempotencyKey === undefined || status.result.kind !== "success") return undefined;
   return { id, idempotencyKey, result: Buffer.from(status.result.value).toString() };
 }

@@ -28,7 +28,7 @@ const orders = restate.service({
     tick: async (_context: restate.Context): Promise<void> => {},
     /** Leaves no row. */
     forget: restate.handlers.handler(
-      { journalRetention: 0 },
+      { journalRetention: 0, idempotencyRetention: 0 },
       async (_context: restate.Context, _order: Order): Promise<void> => {},
     ),
     /** Sleeps for longer than any run. */
