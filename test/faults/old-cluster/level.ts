@@ -19,7 +19,6 @@ export interface Level {
 }
 
 const FLOOR_RISE_MAX = 0.02;
-/** Peaks vary more, since a sample may or may not meet a compaction. */
 const PEAK_RISE_MAX = 0.1;
 export const SAMPLES_MIN = 12;
 
@@ -35,8 +34,14 @@ export function judgeLevel(samples: readonly number[]): Level {
     pick(...quarter(2)),
     pick(...quarter(3)),
   ];
-  const [floors, peaks] = [ofQuarters(Math.min), ofQuarters(Math.max)];
+  const [floors, peaks] = [ofQuarters(Math.min), ofQuarters(peakOf)];
   return { floors, peaks, isGrowing: rises(floors, FLOOR_RISE_MAX) || rises(peaks, PEAK_RISE_MAX) };
+}
+
+/** The peak is the 90th percentile, since a single sample may meet a compaction. */
+function peakOf(...values: number[]): number {
+  const sorted = values.toSorted((left, right) => left - right);
+  return sorted[Math.ceil(values.length * 0.9) - 1] as number;
 }
 
 function rises([first, middle, last]: Quarters, share: number): boolean {

@@ -31,7 +31,7 @@ It needs Linux, and at the full scale about 30 GB in the temporary folder.
 Options:
   --only NAMES      parts or steps, with commas between them (default: aged,soak)
   --scale PERCENT   of the aged cluster's sizes (default: 100)
-  --rest-seconds N  of the step "rest"; replicas are compared after 600 (default: 900)
+  --rest-seconds N  of the step "rest" (default: 900)
   --calls N         measured calls to each cluster in the step "calls" (default: 30000)
   --soak-minutes N  of the soak (default: 60)
   --rate N          operations per second in the soak (default: 10)

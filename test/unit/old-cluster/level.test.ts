@@ -19,6 +19,7 @@ test.each<[string, (time: number) => number]>([
   ["an approach to a level", (time) => 400 - 300 * Math.exp(-time * 8)],
   ["one step in the middle", (time) => (time < 0.5 ? 300 : 400)],
   ["a dip in the middle", (time) => (time > 0.5 && time < 0.6 ? 200 : 300)],
+  ["a short spike near the end", (time) => (time > 0.9 && time < 0.91 ? 600 : 300)],
   ["a decline", (time) => 400 - 100 * time],
 ])("%s levels off", (_, valueAt) => {
   expect(judgeLevel(sample(valueAt)).isGrowing).toBe(false);
