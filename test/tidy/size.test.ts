@@ -20,6 +20,10 @@ const LINES: SizeBound = {
       max: 650,
       reason: "It is the one entry to partitions, and mostly connects parts or delegates to them.",
     },
+    "test/unit/core/records/command-codec.test.ts": {
+      max: 650,
+      reason: "It is one generator of log records, with a case for each command and message.",
+    },
   },
 };
 const COLUMNS_MAX = 100;
