@@ -32,7 +32,10 @@ const fieldsSchema = z.object({
   isActive: z.boolean(),
   masterKey: z.string(),
   formerMasterKey: z.string().optional(),
-  rotations: z.record(z.string(), z.number()),
+  // `z.record` would drop the scope `__proto__`.
+  rotations: z.custom<Record<string, number>>(
+    (value) => value instanceof Object && Object.values(value).every(Number.isInteger),
+  ),
   publicKey: z.string(),
   /** The key that encrypts the secrets, wrapped by the master key. */
   wrappedKey: z.string(),

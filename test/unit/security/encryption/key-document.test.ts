@@ -88,10 +88,10 @@ test("a document with all maximums reached leaves a MiB for unusual receipts", a
   expect(length).toBeLessThan(KEY_DOCUMENT_BYTES_MAX - 2 ** 20);
 });
 
-test("a scope with the name of an inherited property is rotated like any other", async () => {
-  const contents = await encode(rotateKey(NEW, "constructor"));
+test.each(["constructor", "__proto__"])("the scope %s is rotated like any other", async (scope) => {
+  const contents = await encode(rotateKey(NEW, scope));
 
   const { rotations } = await decodeKeyDocument(contents, MASTERS);
 
-  expect(Object.entries(rotations)).toEqual([["constructor", 1]]);
+  expect(Object.entries(rotations)).toEqual([[scope, 1]]);
 });
