@@ -75,25 +75,35 @@ test("an overloaded leader refuses only what it has not taken, and loses no reco
   await run.check();
 });
 
+/** Starts a cluster in which the leader of partition 0 has a partition with other followers. */
+async function startWithWellPartition() {
+  // A seed draws the leaders, and any change of the product's random draws changes those.
+  for (let seed = 2; seed < 20; seed++) {
+    const { run, leader } = await start({ partitionCount: 5, machines: 5, seed });
+    const { servers, partitionIds } = run.cluster;
+    const holds = (server: SimServer, id: number) => server.host?.partitionIds.includes(id);
+    const followers = servers.filter((each) => each !== leader && holds(each, 0));
+    // A node tells a stuck log from its own stalled disk by another of its replicas that advances.
+    const wellId = partitionIds.find(
+      (id) =>
+        holds(leader, id) &&
+        !followers.every((each) => holds(each, id)) &&
+        !followers.some((each) => each === leaderOf(servers, id)),
+    );
+    if (wellId !== undefined) return { world: run.world, leader, followers, wellId };
+  }
+  throw new Error("No seed has such a partition");
+}
+
 test("a partition whose log is stuck does not hold up the calls of others", async () => {
-  const { run, leader } = await start({ partitionCount: 5, machines: 5, seed: 2 });
-  const { world, cluster } = run;
-  const holds = (server: SimServer, id: number) => server.host?.partitionIds.includes(id);
-  const followers = cluster.servers.filter((each) => each !== leader && holds(each, 0));
-  // A node tells a stuck log from its own stalled disk by another of its replicas that advances.
-  const wellId = cluster.partitionIds.find(
-    (id) =>
-      holds(leader, id) &&
-      !followers.every((each) => holds(each, id)) &&
-      !followers.some((each) => each === leaderOf(cluster.servers, id)),
-  );
+  const { world, leader, followers, wellId } = await startWithWellPartition();
   const sendTo = (id: number) => {
     const key = [..."abcdefghijklmnopqrstuvwxyz"].find(
       (each) => leader.cluster?.table.partitionIdOf(keyedPartitionKey(each)) === id,
     );
     return { ...SEND, path: SEND.path.replace("/k/", `/${assertPresent(key, "a key fits")}/`) };
   };
-  const [stuck, well] = [sendTo(0), sendTo(assertPresent(wellId, "a partition is well"))];
+  const [stuck, well] = [sendTo(0), sendTo(wellId)];
   const { latencyMs } = leader.log.faults;
   for (const { log } of followers) log.faults.latencyMs = [20_000, 20_000];
   // After long turns, few records fill the window.

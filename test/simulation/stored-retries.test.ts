@@ -66,7 +66,9 @@ test.for([undefined, { concurrency: 3 }])(
     expect(held()).toBeLessThan(CALLS / 2);
 
     await send(CALLS);
-    await bank.world.runFor(1_000);
+    // Under a limit, it queues behind the retries that are due, which may be all of them.
+    const turns = Math.ceil((CALLS + 1) / (rule?.concurrency ?? CALLS));
+    await bank.world.runFor(Math.max(1_000, (turns + 1) * 200));
     expect(ledger.ends).toEqual([CALLS]);
 
     const startsOf = (number: number) => ledger.starts.filter((each) => each === number).length;

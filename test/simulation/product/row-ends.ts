@@ -89,7 +89,7 @@ export const ROW_ENDS: Readonly<Record<keyof typeof TABLES, string | Staying>> =
   },
   auditSegment: { reason: "The newest segment continues the chain of hashes", rowsMax: () => 1 },
   auditSource: {
-    reason: "Each node that has written to the audit log could repeat its last batch",
-    rowsMax: ({ nodes }) => nodes,
+    reason: "Each node could repeat its last batch, and so could releases and a restore",
+    rowsMax: ({ nodes }) => nodes + 2,
   },
 };
