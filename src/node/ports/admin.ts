@@ -58,15 +58,11 @@ export async function openAdmin(
   const { world, logger, configuration, version, host, registry, cluster } = parts;
   const { discover, post } = parts.deployments;
   const [{ createAdmin, createInspectors }] = await loadAdmin();
-  const inspectors = createInspectors(
-    world.clock,
-    () => registry.view(),
-    createTraceFinder(parts),
-    {
-      coordinators: host,
-      isHeld: (service) => parts.released()?.has(service) === false,
-    },
-  );
+  const schema = () => registry.view();
+  const inspectors = createInspectors(world.clock, schema, createTraceFinder(parts), {
+    coordinators: host,
+    isHeld: (service) => parts.released()?.has(service) === false,
+  });
   for (const [name, inspector] of inspectors) host.addInspector(name, inspector);
   const { node, features, admin } = configuration;
   const { logLinkTemplate } = configuration.telemetry;
@@ -95,7 +91,7 @@ export async function openAdmin(
       requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: parts.tracer,
       features: scopeFeatureFlags(configuration),
-      schema: () => registry.view(),
+      schema,
       partitions: host,
       random: world.random,
       clock: world.clock,

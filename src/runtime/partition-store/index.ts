@@ -36,8 +36,8 @@ export {
 } from "./reads/journal-runs.ts";
 export { AdaptivePageSize } from "./reads/large-rows.ts";
 export { findLikelyListedIds } from "./reads/likely-listed.ts";
-export { isJournalRetained } from "./reads/payload-rows.ts";
 export { PacedReader, type ReadPace } from "./reads/paced-reader.ts";
+export { isJournalRetained } from "./reads/payload-rows.ts";
 export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
 export type { ChangeFeedRows } from "./rows/change-rows.ts";
 export { encodeStatusWithJournal, journalEntriesInRow, rowHasJournal } from "./rows/ended-rows.ts";

@@ -4,6 +4,8 @@
  */
 import { hash } from "node:crypto";
 import { decode, encode } from "#base/wire-codec";
+import { SERVICE_BUCKET_COUNT } from "#core/model/ids/partition-key";
+import { ulidFromParts } from "#core/model/ids/ulid";
 import {
   deriveInvocationId,
   type InvocationId,
@@ -13,8 +15,6 @@ import {
   partitionKeyOf,
   serviceInstanceKeyOf,
 } from "#core/model/index";
-import { SERVICE_BUCKET_COUNT } from "#core/model/ids/partition-key";
-import { ulidFromParts } from "#core/model/ids/ulid";
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import type { AnyTimer } from "#core/state-machine/index";
 import { type KeyValueEngine, type KeyValueRow, openRocksDbEngine, WriteBatch } from "#engine";

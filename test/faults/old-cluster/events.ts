@@ -1,6 +1,7 @@
 /** What happens to each cluster of the first part, one cluster after the other. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { assertPresent } from "#base/assert";
 import type { InvocationList } from "#core/api-types/lists";
 import { NodeProcess } from "#fixtures/node-process";
 import { askBackups, backupStatus } from "../../bench/backups.ts";
@@ -73,7 +74,7 @@ export async function killAndStart(subject: Subject): Promise<Figures> {
 
 /** Sends the requests of the console's first page and list to a node that has no index yet. */
 export async function openConsole({ site, sizes, copies }: Subject): Promise<Figures> {
-  const { pid, dataFolder } = site.cluster.nodes[0]?.process as NodeProcess;
+  const { pid, dataFolder } = assertPresent(site.cluster.nodes[0], "a node runs").process;
   const list = (show: string) =>
     site.admin<InvocationList>("GET", `/stet/invocations?show=${show}&about=true&limit=200`);
   const newest = (await site.call(nextCall(sizes))).invocationId;

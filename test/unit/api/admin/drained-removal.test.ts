@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
-import { deleteDeploymentRoute, bulkDeleteDeploymentsRoute } from "#api/admin/routes/deployments";
+import { bulkDeleteDeploymentsRoute, deleteDeploymentRoute } from "#api/admin/routes/deployments";
 import { encodeJson } from "#base/json-bytes";
 import { register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
