@@ -7,7 +7,8 @@ import { deploymentForNextAttempt } from "./code-needs.ts";
 
 /** The dependencies for finding the deployments that calls still need. */
 export interface InvocationScanDependencies {
-  readonly scanner: Pick<PartitionScanner, "invocations">;
+  /** `forget` drops the scan's age and its problem once no further round is due. */
+  readonly scanner: Pick<PartitionScanner, "invocations"> & { forget(): void };
   readonly scheduler: Scheduler;
 }
 
@@ -20,14 +21,17 @@ const FIRST_SCAN_MS = 60_000;
 const NEXT_SCAN_MS = 600_000;
 
 /**
- * Forgets removed deployments once no call needs them. The node on which the deployments were
- * changed runs the scans. If it stops first, the node that makes the next change takes over.
+ * Forgets removed deployments once two scans in a row have found no call that needs them, since one
+ * can miss a call on its way between partitions. The node on which the deployments were changed
+ * runs the scans. If it stops first, the node that makes the next change takes over.
  */
 export class RemovedDeploymentCleaner {
   readonly #registry: SchemaRegistry;
   readonly #inventory: InvocationScanDependencies;
   readonly #logger: Logger;
   #nextScan: ScheduledCall | undefined;
+  /** The last scan has found no call that needs these. */
+  #unneeded: readonly DeploymentId[] = [];
   #isClosed = false;
 
   constructor(registry: SchemaRegistry, inventory: InvocationScanDependencies, logger: Logger) {
@@ -49,6 +53,7 @@ export class RemovedDeploymentCleaner {
   #scanAfter(delayMs: number): void {
     // A deployment that is removed during the delay waits for the scan after this one.
     const removed = this.#registry.view().document.removed.map(({ id }) => id);
+    if (removed.length === 0) this.#inventory.scanner.forget();
     if (this.#isClosed || removed.length === 0) return;
     this.#nextScan = this.#inventory.scheduler.after(delayMs, () => {
       this.#forgetUnneeded(removed)
@@ -65,7 +70,9 @@ export class RemovedDeploymentCleaner {
   async #forgetUnneeded(removed: readonly DeploymentId[]): Promise<void> {
     const schema = this.#registry.view();
     const needed = await findNeeded(schema, this.#inventory.scanner);
-    const ids = removed.filter((id) => !needed.has(id));
+    const before = new Set(this.#unneeded);
+    this.#unneeded = removed.filter((id) => !needed.has(id));
+    const ids = this.#unneeded.filter((id) => before.has(id));
     if (ids.length === 0) return;
     await this.#registry.forgetRemoved(new Set(ids));
     this.#logger.info("These removed deployments are no longer in use", { deployments: ids });
@@ -73,8 +80,8 @@ export class RemovedDeploymentCleaner {
 }
 
 /**
- * Returns the deployments that unfinished calls still need. Schedules and subscriptions are not
- * checked, since they never call a removed deployment.
+ * Returns the deployments that calls still need. A completed call can be restarted on its own.
+ * Schedules and subscriptions are not checked, since they never call a removed deployment.
  */
 async function findNeeded(
   schema: SchemaSnapshot,
@@ -85,6 +92,7 @@ async function findNeeded(
   // query it.
   for await (const page of scanner.invocations({})) {
     for (const { status, pinnedDeploymentId, attempt, target } of page) {
+      needed.add(pinnedDeploymentId);
       if (status === "completed") continue;
       const running = attempt?.phase === "running" ? attempt.lastAttemptDeploymentId : undefined;
       needed.add(

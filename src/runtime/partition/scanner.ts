@@ -82,7 +82,7 @@ export function createPacedScanner(host: PartitionHost, scan: BackgroundScan) {
       throw error;
     }
   }
-  return { invocations };
+  return { invocations, forget: () => scans.forget(scan) };
 }
 
 /** Like the `schedules` of a scanner, but a read of a whole table keeps the given pace. */

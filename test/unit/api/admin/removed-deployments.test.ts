@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { RemovedDeploymentCleaner } from "#api/admin/removed-deployments";
 import type { DeploymentId } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -46,6 +46,7 @@ async function setUp(calls: readonly Partial<InvocationRow>[]) {
   const looks: (() => void)[] = [];
   const inventory = {
     scanner: {
+      forget: vi.fn(),
       async *invocations() {
         yield calls.map((call) => withPin(call, deployment.id));
       },
@@ -60,6 +61,7 @@ async function setUp(calls: readonly Partial<InvocationRow>[]) {
   return {
     registry,
     looks,
+    forget: inventory.scanner.forget,
     removed: new RemovedDeploymentCleaner(registry, inventory, SILENT_LOGGER),
   };
 }
@@ -79,7 +81,8 @@ const HOUR_MS = 3_600_000;
 test.each<[string, Partial<InvocationRow>, boolean]>([
   ["a suspended call on it", { status: "suspended", ...OF_SERVICE, ...PINNED }, true],
   ["a call that waits to start there", { status: "pending", ...OF_SERVICE, createdAtMs: 0 }, true],
-  ["a completed call", { status: "completed", ...PINNED }, false],
+  ["a completed call, which can be restarted there", { status: "completed", ...PINNED }, true],
+  ["a completed call that has not run there", { status: "completed", ...OF_SERVICE }, false],
   ["a call of another service", { status: "pending", ...OF_ANOTHER, createdAtMs: 0 }, false],
   [
     "a call that was restarted later, and has nowhere else to go",
@@ -88,15 +91,17 @@ test.each<[string, Partial<InvocationRow>, boolean]>([
   ],
   ["a call of a handler that it lacks", { status: "pending", ...OF_NEWER, createdAtMs: 0 }, false],
 ])("%s: is the removed deployment kept?", async (_name, call, isKept) => {
-  const { registry, looks, removed } = await setUp([call]);
-  const changed = Promise.withResolvers<void>();
-  registry.onChange(() => changed.resolve());
+  const { registry, looks, forget, removed } = await setUp([call]);
 
   removed.noteChange();
   looks[0]?.();
+  await expect.poll(() => looks.length).toBe(2);
+  expect(registry.view().document.removed).toHaveLength(1);
+  looks[1]?.();
 
   // A look that keeps everything shows by the next one.
-  if (isKept) await expect.poll(() => looks.length).toBe(2);
-  else await changed.promise;
+  await expect
+    .poll(() => [looks.length, forget.mock.calls.length])
+    .toEqual(isKept ? [3, 0] : [2, 1]);
   expect(registry.view().document.removed).toHaveLength(isKept ? 1 : 0);
 });
