@@ -64,7 +64,7 @@ export function isOfOtherOwner({ metadata }: InvocationStatus, message: HandlerM
     return metadata.refusedCallers === "backend" && !isPlainSignal;
   }
   // A kill goes only to callees, and those of a shared service may be anybody's.
-  if (kind === "kill" && metadata.refusedCallers === undefined) return false;
+  if (kind === "kill" && metadata.flow?.isShared === true) return false;
   return !isReachableByTenant(metadata, tenant);
 }
 

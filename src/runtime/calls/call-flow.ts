@@ -140,9 +140,10 @@ function readLimit(
   };
   const components = parts.map(toComponent);
   const [first = ""] = components;
-  // A first part that is no limit's name may be a scope's. A hashed value names no scope.
+  // A first part that is no limit's name may be a scope's, unless the app has no scopes. A hashed
+  // value names no scope.
   const mayBeScope = [
-    isChosen[0] && !limitNames?.all.has(first),
+    isChosen[0] && call.scope !== undefined && !limitNames?.all.has(first),
     (isChosen[0] || isChosen[1]) && limitNames?.perTenant.has(first),
   ];
   const namedScopes = components.filter(

@@ -134,6 +134,20 @@ test.each(PAIRS)("the result of %s is kept from a send of %s", async (own, other
   expect(await lastEntry(partition, OTHER)).toContain("not found");
 });
 
+test.each([
+  [undefined, "invoked"],
+  [true, "completed"],
+])("acme kills the id that beta has taken since, if shared is %s: %s", async (isShared, status) => {
+  const partition = await TestPartition.open();
+  const flow = { cost: [], tenant: "beta", isShared };
+  await partition.apply(invoke(CHARGE, { flow, retention: KEPT }));
+
+  const message = { kind: "kill", targetId: CHARGE, tenant: "acme" } as const;
+  await partition.apply({ kind: "deliver", producer: 1, items: [{ sequence: 1, message }] });
+
+  expect(await partition.status(CHARGE)).toBe(status);
+});
+
 test("the backend still signals a call that has refused it", async () => {
   const partition = await TestPartition.open();
   await charge(partition, OWNER, "acme");
