@@ -175,7 +175,8 @@ describe.concurrent.each<Language>(["TypeScript", "Python"])("%s", (language) =>
 
     expect((await once(session, "goaway"))[0]).toBe(0);
     expect(await worker.exitCode).toBe(0);
-    mute?.destroy();
+    const tooLate = connectHttp2("http://worker", { createConnection: () => mute as never });
+    expect((await once(tooLate, "goaway"))[0], "a client that begins after the end").toBe(0);
     expect(worker.steps, "the program's own handler of the signal").toEqual(["clean"]);
     expect(worker.errors).toContain("not checked. In production, set REQUEST_IDENTITY_KEYS");
   });

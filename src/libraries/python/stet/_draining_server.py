@@ -77,12 +77,12 @@ class DrainingServer:
             asyncio.get_running_loop().remove_reader(self._server.sockets[0])
             await asyncio.sleep(0)
         self._server.close()
-        for connection in self._connections:
-            connection.close_if_mute()
         told: set[_Connection] = set()
         busy_at = time.monotonic()
         while True:
             await asyncio.sleep(_POLL_SECONDS)
+            for connection in self._connections:
+                connection.close_if_mute()
             told.update(each for each in self._connections - told if _go_away(each))
             if self._scopes:
                 busy_at = time.monotonic()
@@ -128,7 +128,7 @@ class _Connection(TCPServer):
     def close_if_mute(self) -> None:
         """`stet dev` and `stet connect` hold such a connection, to see when the process ends."""
         is_old = time.monotonic() - self._opened_at >= _LINGER_SECONDS
-        protocol = self.protocol.protocol if is_old else None
+        protocol = self.protocol.protocol if is_old and not self.writer.is_closing() else None
         if isinstance(protocol, H11Protocol) and protocol.keep_alive_requests == 0:
             self.writer.write(_REFUSAL)
             self.writer.close()
