@@ -18,6 +18,7 @@ const DRY_RUNS = new Map([
   ["start_operation", "body dry_run"],
   ["modify_service", "body dry_run"],
   ["move_back_invocations", "body dry_run"],
+  ["forget_revocations", "body dry_run"],
   ["promote_release", "query dry_run"],
   ["roll_back_release", "query dry_run"],
   ["put_contract", "query dry_run"],

@@ -24,6 +24,7 @@ import { movedFamilies, parseScrape, type Scrape } from "./scrape.ts";
 const UNMOVED: Readonly<Record<string, readonly RegExp[]>> = {
   "needs another node": [
     /^stet_peer_/,
+    /^stet_replicas_equal_age_seconds$/,
     /^restate_raft_(?:messages_dropped|snapshot_transfers|replica_destroyed|conf_changes)_total$/,
     /^restate_raft_(?:under_replicated|quorum_at_risk)_groups$/,
     /^restate_raft_follower_lag_entries$/,
