@@ -113,6 +113,7 @@ function casesOf(
     import_deployment: [{ created_at_ms: 0, services: [] }],
     compare_imported_rows: [{ rows: [] }],
     revoke_token: [{ name: "spare" }],
+    forget_revocations: [{ older_than: "400d" }],
   };
 }
 
