@@ -28,10 +28,16 @@ const CONNECTORS = [
 ];
 /** CI has no time for these, so the gate runs them as `make integration-long`. */
 const LONG = [
+  "attempts/long-steps",
   "change-feed/failover",
+  "cluster/ingestion",
+  "cluster/outbox",
+  "cluster/power-loss-clock",
   "cluster/replace-nodes",
   "deploy/chart-pods",
+  "deployments/dial-in",
   "deployments/dial-in-cluster",
+  "events/failover",
   "fan-out/fan-out",
   "faults/ordinary-{2,3}",
   "ingress/ingest-process",
@@ -39,11 +45,14 @@ const LONG = [
   "marks/marks",
   "node/call-budgets",
   "outbox/outbox",
+  "parallel/programs",
   "snapshots/beside-original",
   "streams/protocol-three-nodes",
   "tls/change-over",
   "tls/first-cluster",
   "tooling/mutants",
+  "tooling/release",
+  "ui/fan-outs",
   "waits/standstills",
 ].map((name) => `test/integration/${name}.test.ts`);
 /** The files that each value of `INTEGRATION` takes, and those of them that it leaves out. */
