@@ -74,5 +74,13 @@ test("a node forgets a removed deployment that no call needs", async () => {
   expect(hasRound()).toBe(false);
   await world.runFor(3_000);
 
-  expect([hasRound(), forgotten.mock.calls]).toEqual([true, [[new Set([id])]]]);
+  expect(hasRound()).toBe(true);
+  await world.runFor(610_000);
+  // The retained invocations could be restarted on it.
+  expect(forgotten.mock.calls).toEqual([]);
+
+  world.leap(400 * 86_400_000);
+  await world.runFor(3 * 610_000);
+
+  expect([hasRound(), forgotten.mock.calls]).toEqual([false, [[new Set([id])]]]);
 });
