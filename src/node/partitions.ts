@@ -7,6 +7,7 @@ import {
   deferToNextLoopTurn,
   type EarlyClusterComponents,
 } from "#cluster";
+import { scopeOfTenant } from "#core/model/security/tenant";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCallParser, NodeInvoker } from "#runtime/invoker/index";
@@ -293,7 +294,7 @@ export class NodePartitions {
       builtIn: this.builtIn,
       onMessageDropped: ({ service, targetId, tenant }) => {
         const other = tenant === undefined ? "the backend" : "an end user without a scope";
-        const sender = tenant ? `the tenant ${tenant}` : other;
+        const sender = scopeOfTenant(tenant) ? `the tenant ${tenant}` : other;
         const detail = `the last was from ${sender} to ${targetId}`;
         this.#node.conditions.report("TENANT_MESSAGE_DROPPED", { service, detail });
       },

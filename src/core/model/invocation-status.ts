@@ -102,10 +102,10 @@ export interface InvocationMetadata {
   /** The highest index of an awakeable that a restricted token has answered. */
   readonly restrictedSignalMax?: number | undefined;
   /**
-   * Says whose handlers have used this invocation's key and were refused: only those of `tenants`,
-   * or also one of the `backend`. Their journals have its id. Needs `tenant-calls`.
+   * True if a backend's handler has used this invocation's key and was refused. That handler's
+   * journal has the id. Needs `tenant-calls`.
    */
-  readonly refusedCallers?: "tenants" | "backend" | undefined;
+  readonly hasRefusedBackend?: boolean | undefined;
 }
 
 /** A caller that waits for the result of an invocation. */

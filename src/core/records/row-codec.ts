@@ -100,7 +100,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   isExpiry: optional(22, bool),
   inputBytes: optional(23, uint),
   restrictedSignalMax: optional(24, uint),
-  refusedCallers: optional(25, stringEnum("tenants", "backend")),
+  hasRefusedBackend: optional(25, bool),
 });
 
 export const storedRetryCodec = message<StoredRetry>({

@@ -1,7 +1,7 @@
 /**
  * Keeps an invocation from the requests and messages of other tenants. A handler whose call was
  * refused still has the invocation's id in its journal, and would pass its own cancellation or kill
- * on to that id. So the invocation remembers that it has refused somebody.
+ * on to that id. So the invocation remembers that it has refused a backend's handler.
  */
 import {
   CANCEL_SIGNAL,
@@ -34,11 +34,9 @@ export function refuseTakenKey(
 ): void {
   const tenant = flow?.tenant;
   const { metadata } = existing;
-  if (invokedBy.kind === "service") {
-    const refusedCallers =
-      tenant === undefined ? "backend" : (metadata.refusedCallers ?? "tenants");
-    if (refusedCallers !== metadata.refusedCallers)
-      turn.state.invocations.put(id, { ...existing, metadata: { ...metadata, refusedCallers } });
+  if (invokedBy.kind === "service" && tenant === undefined) {
+    const marked = { ...metadata, hasRefusedBackend: true };
+    turn.state.invocations.put(id, { ...existing, metadata: marked });
   }
   if (sink === undefined) reportDropped(turn, existing, { targetId: id, tenant });
   else
@@ -61,7 +59,7 @@ export function isOfOtherOwner({ metadata }: InvocationStatus, message: HandlerM
   const { kind, tenant } = message;
   if (tenant === undefined) {
     const isPlainSignal = message.kind === "signal" && message.signal !== CANCEL_SIGNAL;
-    return metadata.refusedCallers === "backend" && !isPlainSignal;
+    return metadata.hasRefusedBackend === true && !isPlainSignal;
   }
   // A kill goes only to callees, and those of a shared service may be anybody's.
   if (kind === "kill" && metadata.flow?.isShared === true) return false;

@@ -25,6 +25,7 @@ import {
   PRIORITY_HEADER,
   UNREADABLE_COST,
 } from "#core/model/index";
+import { scopeOfTenant } from "#core/model/security/tenant";
 import type { LimitNames } from "#runtime/schema/types";
 
 /**
@@ -88,7 +89,7 @@ export function readCallFlowControl(
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const { units, problem } = readCost(source, call);
   const hasBoth = call.scope !== undefined && declared?.limit !== undefined;
-  const scope = call.scope ?? (tenant || undefined);
+  const scope = call.scope ?? scopeOfTenant(tenant);
   const limit = declared?.limit && readLimit(declared.limit, { ...call, scope }, source);
   const flow: CallFlow = {
     ...(hasBoth && !source.allowsWaits() && { isScopeFirst: true }),
@@ -140,10 +141,9 @@ function readLimit(
   };
   const components = parts.map(toComponent);
   const [first = ""] = components;
-  // A first part that is no limit's name may be a scope's, unless the app has no scopes. A hashed
-  // value names no scope.
+  // A first part that is no limit's name may be a scope's. A hashed value names no scope.
   const mayBeScope = [
-    isChosen[0] && call.scope !== undefined && !limitNames?.all.has(first),
+    isChosen[0] && !limitNames?.all.has(first),
     (isChosen[0] || isChosen[1]) && limitNames?.perTenant.has(first),
   ];
   const namedScopes = components.filter(

@@ -17,6 +17,7 @@ import {
   isWorkflowRun,
 } from "#core/model/index";
 import { countJsonItems } from "#core/model/json/json-scan";
+import { isTenantOfKeys } from "#core/model/security/tenant";
 import {
   allowedKeyPatterns,
   type TokenRestrictions,
@@ -33,7 +34,7 @@ export type CallGroupInputs = Pick<
     readonly tokenLimits?: TokenRestrictions | undefined;
     /** Identifies the end user for whom the call is made. */
     readonly user?: string | undefined;
-    /** The scope to which the call is confined; see `CallFlow.tenant`. */
+    /** The tenant to which the call is confined; see `CallFlow.tenant`. */
     readonly tenant?: string | undefined;
   };
 
@@ -83,7 +84,8 @@ export function withCallGroup(
   const user = isOfUser ? caller + (keys ? groupIdOf({ ...target, key }, keys) : "") : undefined;
   const owner = user ?? (isBatch ? undefined : keys);
   // Outside its scope, a tenant's call is grouped only with that tenant's, for the same reason.
-  const isOutside = Boolean(tenant) && target.scope === undefined && !source.resolved?.isShared;
+  const isApart = isTenantOfKeys(tenant) ? !isInObject && owner === undefined : Boolean(tenant);
+  const isOutside = isApart && target.scope === undefined && !source.resolved?.isShared;
   const owners = [
     ...(owner === undefined ? [] : [owner]),
     ...(isOutside && policy.mode !== "refuse" ? [`@${tenant}`] : []),

@@ -8,6 +8,7 @@ import {
   parseStreamAddress,
   type StreamAddress,
 } from "#core/model/index";
+import { isStreamOfTenant, scopeOfTenant } from "#core/model/security/tenant";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -17,6 +18,10 @@ import { scopeRuleOf } from "#runtime/schema/scope-rule";
 export const SCOPE_CONFINED_MESSAGE =
   "the service is confined to the scope of its call (by stet.scope, or by the caller's token)";
 
+/** The start of the error message for a name outside the keys of a token without a scope. */
+export const KEYS_CONFINED_MESSAGE =
+  "without a scope, an end user's call reaches only the keys of its token, such as users/ada/7";
+
 /** Whether a handler reaches only the streams, lists, links and budgets of `ownScopeOf`. */
 export function isConfined(caller: CallingHandler | undefined): boolean {
   return caller?.tenant !== undefined || caller?.scopeRule?.isConfined === true;
@@ -24,7 +29,7 @@ export function isConfined(caller: CallingHandler | undefined): boolean {
 
 /** Returns the scope of a handler's call, or else that of the tenant for which it runs. */
 export function ownScopeOf(caller: CallingHandler | undefined): string | undefined {
-  return caller?.target.scope ?? (caller?.tenant || undefined);
+  return caller?.target.scope ?? scopeOfTenant(caller?.tenant);
 }
 
 /**
@@ -57,6 +62,9 @@ export function streamAddressOfCall(
 ): StreamAddress | string {
   const own = caller?.scopeRule || isConfined(caller) ? ownScopeOf(caller) : undefined;
   if (violatesScopeConfinement(caller, named || undefined)) return SCOPE_CONFINED_MESSAGE;
+  if (!isStreamOfTenant(caller?.tenant, key)) {
+    return `${KEYS_CONFINED_MESSAGE}. Name the stream so, or use it in a service with stet.scope = "shared"`;
+  }
   if (isConfined(caller)) return checked({ scope: own, name: stripStreamScopePrefix(key, own) });
   const address = parseStreamAddress(key);
   if (typeof address === "string") return address;

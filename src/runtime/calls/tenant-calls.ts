@@ -7,8 +7,10 @@
  */
 import { MISSING_LIMIT_PART } from "#core/model/flow/limit-scopes";
 import { type DeploymentPin, type InvocationMetadata, isEventService } from "#core/model/index";
+import { isKeyOfTenant, scopeOfTenant } from "#core/model/security/tenant";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
+import { KEYS_CONFINED_MESSAGE } from "./inherited-scope.ts";
 
 const CONFINED = "a call with a tenant's or an end user's token stays in its scope";
 const REMEDY = 'To name another, give the calling service stet.scope = "shared"';
@@ -28,20 +30,29 @@ export function callingHandlerOf(
   return { target, scopeRule, tenant: isShared ? undefined : flow?.tenant };
 }
 
-/** Returns the reason why a handler may not call a service in this scope, if there is one. */
+/** Returns the reason why a handler may not call a service with this scope and key, if any. */
 export function findTenantCallProblem(
   { tenant }: CallingHandler,
   { service, serviceType, isShared }: ResolvedHandler,
-  scope: string | undefined,
+  { scope, key }: { readonly scope: string | undefined; readonly key: string },
 ): string | undefined {
-  if (tenant === undefined || tenant === (scope ?? "")) return undefined;
+  if (tenant === undefined) return undefined;
+  const isInScope = scope === scopeOfTenant(tenant);
+  if (isInScope && isKeyOfTenant(tenant, key)) return undefined;
   if (scope !== undefined) return `${CONFINED}. ${REMEDY}`;
   // A plain service has no state, and the key of an event only orders it.
   if (serviceType === "service" || isShared || isEventService(service)) return undefined;
+  if (isInScope) return describeOtherKey(service);
   return (
     `${CONFINED}, and this key has none. Give ${service} stet.scope = "inherit" if each tenant ` +
     'has its own, or "shared" if all use the same'
   );
+}
+
+/** Returns the error message for an object or workflow outside the keys of a call's token. */
+export function describeOtherKey(service: string): string {
+  const remedy = `Use such a key, or give ${service} stet.scope = "shared" if all users may reach it`;
+  return `${KEYS_CONFINED_MESSAGE}. ${remedy}`;
 }
 
 /** Refuses a permit for another tenant's level of a limit that has one for each scope. */

@@ -3,9 +3,15 @@ import { errorMessage } from "#base/error-message";
 import { encodeJson } from "#base/json-bytes";
 import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
+import { isTenantOfKeys } from "#core/model/security/tenant";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
-import { isConfined, ownScopeOf, SCOPE_CONFINED_MESSAGE } from "#runtime/calls/inherited-scope";
+import {
+  isConfined,
+  KEYS_CONFINED_MESSAGE,
+  ownScopeOf,
+  SCOPE_CONFINED_MESSAGE,
+} from "#runtime/calls/inherited-scope";
 import type { BuiltInCallParser, BuiltInCallResult } from "#runtime/invoker/index";
 import type { ListedScopes, ObjectLister } from "./object-lists.ts";
 import { parseListQueryJson } from "./read-query.ts";
@@ -53,6 +59,12 @@ async function answer(
   const isOwn = range !== "all-scopes" && range.scope === ownScopeOf(caller);
   if (!isOwn && isConfined(caller)) {
     throw invalid(`${OBJECTS_SERVICE}/list: ${SCOPE_CONFINED_MESSAGE}`);
+  }
+  // A handler would take a filtered list for the whole, as when it checks that a name is free.
+  if (isTenantOfKeys(caller?.tenant)) {
+    const remedy =
+      'Let the user list at the ingress, or list in a service with stet.scope = "shared"';
+    throw invalid(`${OBJECTS_SERVICE}/list: ${KEYS_CONFINED_MESSAGE}. ${remedy}`);
   }
   const value = encodeJson(await lists.list(service, range, query));
   return { kind: "answered", result: { kind: "success", value } };

@@ -4,6 +4,7 @@ import { assert } from "#base/assert";
 import { reformatJson, splitJsonObject } from "#base/json-text";
 import { shortenToBytes } from "#base/shorten-to-bytes";
 import { utf8Length } from "#base/utf8";
+import { shortHexHashOf } from "#core/model/flow/call-template";
 import {
   findScopeNameProblem,
   formatAwakeableId,
@@ -14,6 +15,7 @@ import {
   partitionKeyOf,
   scopePartitionKey,
 } from "#core/model/index";
+import { isKeyOfTenant, isTenantOfKeys, scopeOfTenant } from "#core/model/security/tenant";
 import type { CallingHandler, ScopeRule } from "#core/model/services/calling-handler";
 import { formatAllows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
@@ -24,6 +26,7 @@ import {
   SCOPE_CONFINED_MESSAGE,
   violatesScopeConfinement,
 } from "#runtime/calls/inherited-scope";
+import { describeOtherKey } from "#runtime/calls/tenant-calls";
 import {
   DEFAULT_LINK_VALUES,
   type LinkAction,
@@ -114,12 +117,33 @@ export function parseLinkCall(
   const value = written.findLast(([name]) => name === "value")?.[1];
   const grant = parseLinkGrant(action, { ...read, ...(isScoped && { scope }), value }, context);
   if (typeof grant === "string") return wrong(grant);
-  if (!isConfined(caller) || "workflow" in grant.target) return grant;
+  if (!isConfined(caller)) return grant;
+  const { target } = grant;
+  const tenant = caller?.tenant;
+  if ("workflow" in target) {
+    const isReached = isKeyOfTenant(tenant, target.key) || context.isShared?.(target.workflow);
+    return isReached ? grant : wrong(describeOtherKey(target.workflow));
+  }
+  if (isTenantOfKeys(tenant)) return { ...grant, within: digestOfKeys(tenant) };
   // The id of a tenant's call without a scope does not show its tenant, so only the ingress checks.
   if (!caller?.scopeRule?.isConfined) return { ...grant, within: scope ?? "" };
   return (
     confineById(grant, scope) ?? wrong(`the id is of another scope, and ${SCOPE_CONFINED_MESSAGE}`)
   );
+}
+
+/** Whether a link may reach an invocation with this scope, which a call of `tenant` has started. */
+export function isWithinGrant(
+  { within }: LinkGrant,
+  { scope, tenant }: { readonly scope: string | undefined; readonly tenant?: string | undefined },
+): boolean {
+  if (within === undefined || within === (scope ?? scopeOfTenant(tenant) ?? "")) return true;
+  return isTenantOfKeys(tenant) && within === digestOfKeys(tenant);
+}
+
+/** A link has to stay short, and must not tell its holder the user's name. No scope has a `#`. */
+function digestOfKeys(tenant: string): string {
+  return `#${shortHexHashOf(tenant)}`;
 }
 
 /**

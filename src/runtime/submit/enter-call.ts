@@ -7,6 +7,7 @@ import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import type { ErrorCode, ServerError } from "#core/errors/index";
 import { type Header, type InvocationTarget, PRIORITY_HEADER } from "#core/model/index";
+import { tenantWithoutScope } from "#core/model/security/tenant";
 import { resolveTarget } from "#runtime/calls/build-call";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
@@ -21,6 +22,7 @@ import type {
 import { adviceWithoutTenants, describeMissingScope } from "#runtime/schema/scope-rule";
 import { type EndUser, isKeyOfAllUsers, USER_HEADER } from "#security/auth/end-user";
 import {
+  allowedKeyPatterns,
   describeRestrictionRefusal,
   isLimitedToScopes,
   isWithinRestrictions,
@@ -174,6 +176,10 @@ export function buildCallCommand(
   const headers = endUser ? endUserHeaders(content, endUser, entrance) : content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
   const isOfTenant = endUser !== undefined || isLimitedToScopes(entrance.limits, target);
+  const tenant =
+    isOfTenant && entry.allowsTenants()
+      ? (target.scope ?? tenantWithoutScope(allowedKeyPatterns(entrance.limits, target)))
+      : undefined;
   const { id, isFresh, idempotencyKey, retention, flow } = buildCallOrThrow(
     entry,
     {
@@ -188,7 +194,7 @@ export function buildCallCommand(
       tokenLimits: entrance.limits,
       keyPrefix: endUser?.keyPrefix,
       user: endUser?.keyPrefix,
-      tenant: isOfTenant && entry.allowsTenants() ? (target.scope ?? "") : undefined,
+      tenant,
     },
     entrance,
   );

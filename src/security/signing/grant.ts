@@ -95,7 +95,8 @@ export interface LinkGrant {
   readonly target: LinkTarget;
   /**
    * The scope that the link's target invocation must have, with "" for no scope. Set if a handler
-   * that is confined to its scope creates the link from an id.
+   * that is confined to its scope creates the link from an id. For an end user without a scope, it
+   * is a digest of the tenant.
    */
   readonly within?: string | undefined;
   /** The value as JSON, or the message of the failure. */

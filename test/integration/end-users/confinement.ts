@@ -26,6 +26,13 @@ const generic = (call: Call) => ({ parameter: null, ...call, inputSerde: serde }
 const relay = (context: restate.Context, call: Call) =>
   context.genericCall({ ...generic(call), outputSerde: serde });
 
+const PAIRS = { batch: { max: 2, maxWait: { minutes: 1 } } };
+
+async function relayLast(context: restate.Context, calls: Call[]) {
+  const outcome = await relay(context, calls.at(-1) as Call);
+  return calls.map(() => outcome);
+}
+
 async function wait(context: restate.Context, name: string) {
   const { id, promise } = context.awakeable<string>();
   await context.run("tell", () => void told.set(name, id));
@@ -56,13 +63,7 @@ const open = stet.service({
       async (_context, _call: Call) => Promise.reject(new restate.TerminalError("failed")),
     ),
     mail: (context, to: string) => context.step("mail", () => 1, { limit: mail.of(to) }),
-    batched: stet.handler(
-      { batch: { max: 2, maxWait: { minutes: 1 } } },
-      async (context, calls: Call[]) => {
-        const outcome = await relay(context, calls.at(-1) as Call);
-        return calls.map(() => outcome);
-      },
-    ),
+    batched: stet.handler(PAIRS, (context, calls: Call[]) => relayLast(context, calls)),
     echo: async (_context, text: string) => text,
     wait: (context, name: string) => wait(context, name),
     hidden: stet.handler(PRIVATE, (context, name: string) => wait(context, name)),
@@ -83,6 +84,7 @@ const texts = (name: string, scope: "none" | "inherit" | "shared") =>
     handlers: {
       put: async (context, text: string) => context.set("text", text),
       get: (context) => context.get("text"),
+      batched: stet.handler(PAIRS, (context, calls: Call[]) => relayLast(context, calls)),
       relay: (context, call: Call) => relay(context, call),
     },
   });
@@ -107,8 +109,13 @@ const poll = restate.workflow({
 });
 
 export const OPEN_SERVICES = [
-  ...[open, metered, poll],
-  ...[texts("Plain", "none"), texts("Heir", "inherit"), texts("Common", "shared")],
+  open,
+  metered,
+  poll,
+  restate.workflow({ name: "Vote", handlers: { run: async () => null } }),
+  texts("Plain", "none"),
+  texts("Heir", "inherit"),
+  texts("Common", "shared"),
 ];
 
 export function testConfinement(getShop: () => Shop): void {
@@ -142,6 +149,14 @@ export function testConfinement(getShop: () => Shop): void {
     const { json } = await post(client, "send/Open/wait", name);
     return { id: json.invocationId as string, awakeable: await heard(name) };
   };
+  const useLink = async (client: Client, awakeable: string, value: string) => {
+    const parameter = { awakeable, value };
+    const { path } = await ask(client, { service: "stet.links", method: "resolve", parameter });
+    return (await shop.answer(path)).status;
+  };
+  const logIn = async (body: object): Promise<Client> => [
+    (await shop.post(backend[0], "/stet.tokens", body)).json.token,
+  ];
   const leftOf = async (limit: string) => {
     const parameter = { limit };
     const found = await ask(backend, { service: "stet.limits", method: "budgets", parameter });
@@ -153,11 +168,10 @@ export function testConfinement(getShop: () => Shop): void {
     const create = (name: string, limits?: object) =>
       shop.cluster.createToken({ name, roles: ["caller"], limits });
     backend = [await create("whole-backend")];
-    const login = async (body: object) => (await shop.post(backend[0], "/stet.tokens", body)).json;
     acme = [await create("acme-app", { scopes: ["acme"] }), "acme"];
     beta = [await create("beta-app", { scopes: ["beta"] }), "beta"];
-    betaUser = [(await login({ scope: "beta", user: "ada" })).token, "beta"];
-    unscopedUser = [(await login({ user: "ada" })).token];
+    betaUser = [(await logIn({ scope: "beta", user: "ada" }))[0], "beta"];
+    unscopedUser = await logIn({ user: "ada" });
     const budgets = ["100/1mo"];
     const rules = ["model", "model/*", "mail/*"].map((pattern) => ({
       pattern,
@@ -196,9 +210,68 @@ export function testConfinement(getShop: () => Shop): void {
         unscopedUser,
         through({ service: "Plain", key: "k", method: "get", scope: "acme" }),
       ),
-      await ask(unscopedUser, { service: "Plain", key: "none", method: "get" }),
-      await ask(unscopedUser, read("import/7")),
-    ]).toMatchObject([400, 400, null, { messages: ["of the backend"] }]);
+    ]).toEqual([400, 400]);
+  });
+
+  test("a user without a tenant reaches only the keys of the token, and shared ones", async () => {
+    const get = (service: string, key: string) => ({ service, key, method: "get" });
+    const list = { service: "stet.objects", method: "list", parameter: { service: "Plain" } };
+    const link = (workflow: string, key: string) => ({
+      service: "stet.links",
+      method: "result",
+      parameter: { workflow, key },
+    });
+    await ask(backend, stream("report/users/ada/1", "append", "for ada"));
+    await call(backend, "Plain/users%2Fada/put", "of ada");
+    await call(backend, "Common/stock/put", "of all");
+    const refused = [
+      read("import/7"),
+      stream("users/bob/1", "share", {}),
+      get("Plain", "import"),
+      get("Plain", ""),
+      get("Heir", "users/bob"),
+      list,
+      link("Vote", "7"),
+    ];
+
+    for (const given of [...refused, ...refused.map(through)]) {
+      expect((await post(unscopedUser, "call/Open/relay", given)).json).toMatchObject({
+        code: 400,
+        message: expect.stringMatching(/only the keys of its token.*"shared"/),
+      });
+    }
+    expect([
+      await ask(unscopedUser, through(read("report/users/ada/1"))),
+      await ask(unscopedUser, through(get("Plain", "users/ada"))),
+      await ask(unscopedUser, get("Common", "stock")),
+      await ask(unscopedUser, link("Vote", "users/ada/7")),
+      await ask(unscopedUser, link("Poll", "7")),
+      await ask(await logIn({}), read("import/7")),
+    ]).toMatchObject([
+      { messages: ["for ada"] },
+      "of ada",
+      "of all",
+      ...Array(2).fill({ path: expect.stringContaining("/stet.links/") }),
+      { messages: ["of the backend"] },
+    ]);
+  });
+
+  test("users without a tenant share a group only in an object, with their common keys", async () => {
+    const member = (user: string) => logIn({ user, keys: ["", "room", `users/${user}/*`] });
+    const [ada, bob] = [await member("ada"), await member("bob")];
+    const together = async (given: Call) => {
+      await post(ada, "send/Plain/room/batched", [given]);
+      return await call(bob, "Plain/room/batched", [given]);
+    };
+    const join = (client: Client, parameter: string) =>
+      call(client, "Open/later", { service: "Open", method: "joined", parameter });
+
+    await join(ada, "ada's run");
+    await join(bob, "bob's run");
+
+    expect(await heard("ada's run")).not.toBe(await heard("bob's run"));
+    expect(await together(read("users/ada/1"))).toBe(400);
+    expect(await together(read("room"))).toMatchObject([EMPTY]);
   });
 
   test("the view of a call names the scope of its streams", async () => {
@@ -312,19 +385,15 @@ export function testConfinement(getShop: () => Shop): void {
     const others = [await startWaiting(acme, "of acme"), await startWaiting(backend, "backend's")];
     const started = { service: "Open", method: "wait", parameter: "of beta" };
     const own = { id: await call(beta, "Open/later", started), awakeable: await heard("of beta") };
-    const useLink = async (awakeable: string, value: string) => {
-      const parameter = { awakeable, value };
-      const { path } = await ask(beta, { service: "stet.links", method: "resolve", parameter });
-      return (await shop.answer(path)).status;
-    };
 
     for (const { id, awakeable } of others) {
       await call(beta, "Open/resolve", [awakeable, "forged"]);
       await call(beta, "Open/cancel", id);
       // The attach follows the signals through the outbox, so they have arrived when it ends.
-      expect([await call(beta, "Open/attach", id), await useLink(awakeable, "forged")]).toEqual([
-        404, 404,
-      ]);
+      expect([
+        await call(beta, "Open/attach", id),
+        await useLink(beta, awakeable, "forged"),
+      ]).toEqual([404, 404]);
       await call(backend, "Open/resolve", [awakeable, "real"]);
       expect(await call(backend, "Open/attach", id)).toBe("real");
     }
@@ -336,11 +405,27 @@ export function testConfinement(getShop: () => Shop): void {
         new RegExp(`TENANT_MESSAGE_DROPPED.*from the tenant beta to ${others[1]?.id}.*shared`),
       );
     }, PATIENTLY);
-    expect(await useLink(own.awakeable, "own")).toBe(200);
+    expect(await useLink(beta, own.awakeable, "own")).toBe(200);
     expect(await call(beta, "Open/attach", own.id)).toBe("own");
     const inScope = await startWaiting([backend[0], "beta"], "in beta");
     await call(beta, "Open/resolve", [inScope.awakeable, "own"]);
     expect(await call(beta, "Open/attach", inScope.id)).toBe("own");
+  });
+
+  test("an id gives a user without a tenant no call of the backend or of another user", async () => {
+    const bob = await logIn({ user: "bob" });
+    const others = [await startWaiting(bob, "of bob"), await startWaiting(backend, "not ada's")];
+    const own = await startWaiting(unscopedUser, "of ada");
+
+    for (const { id, awakeable } of others) {
+      await call(unscopedUser, "Open/resolve", [awakeable, "forged"]);
+      expect(await call(unscopedUser, "Open/attach", id)).toBe(404);
+      expect(await useLink(unscopedUser, awakeable, "forged")).toBe(404);
+      await call(backend, "Open/resolve", [awakeable, "real"]);
+      expect(await call(backend, "Open/attach", id)).toBe("real");
+    }
+    expect(await useLink(unscopedUser, own.awakeable, "own")).toBe(200);
+    expect(await call(await logIn({ user: "ada" }), "Open/attach", own.id)).toBe("own");
   });
 
   test("a tenant signals what a backend's call in its scope has started", async () => {

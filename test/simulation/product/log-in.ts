@@ -8,14 +8,14 @@ const sessionsOf = perRun(() => new Map<string, { token: string; expires_at: str
 /** Asks the ingress as the job's end user, or as the backend if the job has none. */
 export async function askAs(
   run: Run,
-  client: Pick<Job, "user" | "tenant" | "isScoped">,
+  client: Pick<Job, "user" | "tenant" | "isScoped"> & { readonly keys?: readonly string[] },
   line: string,
   more: Parameters<Run["ask"]>[2] = {},
 ): Promise<Answer> {
-  const { user, tenant, isScoped } = client;
-  if (user === undefined) return run.ask("ingress", line, more);
   // Users share their tenant's objects, so the token's limits do not keep their calls apart.
-  const json = { user, keys: ["*"], ...(isScoped && { scope: tenant }) };
+  const { user, tenant, isScoped, keys = ["*"] } = client;
+  if (user === undefined) return run.ask("ingress", line, more);
+  const json = { user, keys, ...(isScoped && { scope: tenant }) };
   const [sessions, name] = [sessionsOf(run), JSON.stringify(json)];
   let session = sessions.get(name);
   if (session === undefined) {

@@ -13,7 +13,12 @@ import {
 } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import { digestOfResult, type LinkStatus } from "#runtime/partition/inspection/link-query";
-import { linkTargetName, rerunTagOfLink, subjectOfLink } from "#runtime/streams/link-grants";
+import {
+  isWithinGrant,
+  linkTargetName,
+  rerunTagOfLink,
+  subjectOfLink,
+} from "#runtime/streams/link-grants";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
@@ -156,8 +161,8 @@ async function inspect(
   const linkStatus = await links
     .inspect({ ...subject, rerunTag: rerunTagOfLink(grant.target), digest })
     .catch((error: unknown) => rethrowAsIngressError(error, "read"));
-  const { state, createdAtMs = 0, scope, tenant } = linkStatus;
-  if (grant.within !== undefined && grant.within !== (scope ?? tenant ?? "")) throw unknown();
+  const { state, createdAtMs = 0, scope } = linkStatus;
+  if (!isWithinGrant(grant, linkStatus)) throw unknown();
   const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
   if (lost !== undefined) throw new IngressError(lost.code, lost.message);
   // Refuse an invocation that was created after the link. A later invocation can reuse the id, if

@@ -104,8 +104,8 @@ export interface CallFlow {
    */
   readonly user?: string | undefined;
   /**
-   * The scope to which the call is confined, because it or one of its callers was made with a
-   * tenant's or an end user's token. It is "" for such a call without a scope.
+   * The tenant to which the call is confined, because it or one of its callers was made with a
+   * tenant's or an end user's token. `security/tenant.ts` reads it.
    */
   readonly tenant?: string | undefined;
   /** True if the called service has `stet.scope = "shared"`. Needs `tenant-calls`. */

@@ -25,7 +25,7 @@ export interface CallingHandler {
    * caller runs on.
    */
   readonly scopeRule?: ScopeRule | undefined;
-  /** The scope to which a token confines the caller; see `CallFlow.tenant`. */
+  /** The tenant to which a token confines the caller; see `CallFlow.tenant`. */
   readonly tenant?: string | undefined;
   /** The caller is a job that has failed, and may call only its own `onFailure`. */
   readonly isFailedJob?: boolean | undefined;

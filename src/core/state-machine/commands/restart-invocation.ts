@@ -132,7 +132,7 @@ function restartedMetadata(
     streams: undefined,
     inputBytes: undefined,
     restrictedSignalMax: keepsKey && from === 0 ? undefined : old.restrictedSignalMax,
-    refusedCallers: keepsKey ? old.refusedCallers : undefined,
+    hasRefusedBackend: keepsKey ? old.hasRefusedBackend : undefined,
     // Clear `isExpiry`, so that a restarted `stet.on-expiry` call does not expire the object. Its
     // replayed steps may have seen other state, or renewed the object with a write.
     isExpiry: undefined,

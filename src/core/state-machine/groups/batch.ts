@@ -22,6 +22,7 @@ import {
   UNREADABLE_COST,
   unpackEncryptedParts,
 } from "#core/model/index";
+import { narrowTenant } from "#core/model/security/tenant";
 import { acceptRequest } from "../accept-request.ts";
 import type { InvocationEnding } from "../completion.ts";
 import { limitLevelsWithRules } from "../flow-control/levels.ts";
@@ -121,8 +122,8 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   const priority = Math.min(...flows.map((flow) => flow.priority ?? PRIORITIES.usual));
   return {
     ...flows[0],
-    // The input of a tenant's call confines the batch, also if a backend's call came first.
-    tenant: flows.find(({ tenant }) => tenant !== undefined)?.tenant,
+    // The input of each tenant's call confines the batch, also if a backend's call came first.
+    tenant: flows.map(({ tenant }) => tenant).reduce(narrowTenant, undefined),
     cost: [...cost],
     priority: priority === PRIORITIES.usual ? undefined : priority,
   };

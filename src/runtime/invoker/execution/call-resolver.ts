@@ -142,7 +142,8 @@ export class CallResolver {
       }
       request = { ...request, scope };
     }
-    const outside = findTenantCallProblem(caller, entry.resolved, orNone(request.scope));
+    const named = { scope: orNone(request.scope), key: request.key };
+    const outside = findTenantCallProblem(caller, entry.resolved, named);
     if (outside !== undefined) return this.#invalid(command, outside);
     const built = this.#resolveCall(request, entry, caller, beside);
     if ("kind" in built) return refused(built);

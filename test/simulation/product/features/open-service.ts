@@ -20,6 +20,8 @@ interface Order {
 
 const TENANTS = ["north", "south"];
 const BACKEND = "backend";
+/** This user has no scope, like the backend. */
+const LONER = { user: "eve", tenant: "eve", isScoped: false, keys: ["", "users/eve/*"] };
 
 const relay: Handler = async (attempt, order) => {
   const { input = null, ...target } = order as Order;
@@ -51,8 +53,11 @@ export const OPEN_SERVICE = {
   async play(run: Run, name: string): Promise<void> {
     let calls = 0;
     const ask = async (owner: string, service: string, json: Order): Promise<string> => {
-      const isScoped = owner !== BACKEND;
-      const client = { ...(isScoped && { user: "ada" }), tenant: owner, isScoped };
+      const isScoped = TENANTS.includes(owner);
+      const client =
+        owner === LONER.user
+          ? LONER
+          : { ...(isScoped && { user: "ada" }), tenant: owner, isScoped };
       const line = `POST /restate/${isScoped ? `scope/${owner}/` : ""}call/${service}/relay`;
       const headers = { "idempotency-key": `${name} ${calls++}` };
       const { status, text } = await askAs(run, client, line, { json, headers });
@@ -82,6 +87,6 @@ export const OPEN_SERVICE = {
       );
     };
     await Promise.all([BACKEND, ...TENANTS].map(write));
-    await Promise.all(TENANTS.map(pry));
+    await Promise.all([...TENANTS.map(pry), ask(LONER.user, "Open", through(read(name)))]);
   },
 };

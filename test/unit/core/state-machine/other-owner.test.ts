@@ -29,8 +29,8 @@ const [CHARGE, OWNER, OTHER] = [local("charge"), local("owner"), local("other")]
 const VOID = { kind: "void" } as const;
 const flowOf = (tenant: string | undefined) =>
   tenant === undefined ? undefined : { cost: [], tenant };
-const from = (scope: string | undefined) =>
-  ({ kind: "service", invocationId: OWNER, target: target({ scope }) }) as const;
+const from = (scope: string | undefined, key?: string) =>
+  ({ kind: "service", invocationId: OWNER, target: { ...target({ scope }), key } }) as const;
 
 const SENDERS = {
   client: {},
@@ -60,6 +60,34 @@ test.each<[keyof typeof SENDERS, readonly (keyof typeof SENDERS)[]]>([
   );
 
   expect(refused.map(([name]) => name)).toEqual(expected);
+});
+
+const UNSCOPED = {
+  client: {},
+  "backend in ada's object": { invokedBy: from(undefined, "users/ada") },
+  "ada's handler": { invokedBy: from(undefined), flow: flowOf('["users/ada"]') },
+  "bob's handler": { invokedBy: from(undefined), flow: flowOf('["users/bob"]') },
+  "ada's retry": { flow: flowOf('["rooms/1","users/ada"]') },
+  "user of all keys": SENDERS["unscoped user"],
+  "acme's ada": { invokedBy: from("acme", "users/ada"), flow: flowOf("acme") },
+} satisfies Record<string, Partial<InvocationRequest>>;
+
+test.each<[keyof typeof UNSCOPED, readonly (keyof typeof UNSCOPED)[]]>([
+  ["client", ["client", "backend in ada's object", "ada's retry", "user of all keys"]],
+  [
+    "ada's handler",
+    ["backend in ada's object", "ada's handler", "ada's retry", "user of all keys"],
+  ],
+  ["bob's handler", ["bob's handler", "ada's retry", "user of all keys"]],
+  ["acme's ada", ["acme's ada"]],
+])("among users without a scope, the key of %s is joined by %j", (owner, expected) => {
+  const existing = request(CHARGE, UNSCOPED[owner]);
+
+  const joined = Object.entries(UNSCOPED).filter(
+    ([, sender]) => !isKeyOfOtherOwner(request(CHARGE, sender), existing),
+  );
+
+  expect(joined.map(([name]) => name)).toEqual(expected);
 });
 
 /** Starts a handler of a tenant, or of the backend, that calls or sends to `CHARGE`. */

@@ -124,7 +124,10 @@ test.each([
   ["Service/model", undefined, undefined, "model/_"],
   ["Service/own", "sms", undefined, "@sms/slow"],
   ["Service/vendor", "beta", "acme", "refused"],
-  ["Service/vendor", "", "acme", "acme"],
+  ["Service/vendor", "", "acme", "refused"],
+  ["Service/vendor", '["users/ada"]', "acme", "refused"],
+  ["Service/vendor", '["users/ada"]', "sms", "sms"],
+  ["Service/model", '["users/ada"]', undefined, "model/_"],
   ["Service/forTenant", "", "acme", "refused"],
   ["Service/vendor", "beta", "initech", "refused"],
   ["Service/vendor", "beta", "beta", "beta"],
@@ -181,7 +184,9 @@ test.each([
 test("a tenant's handler sends events", () => {
   const events = { service: eventServiceOf("crm"), serviceType: "virtual-object" };
 
-  expect(findTenantCallProblem(OF_ACME, stub(events), undefined)).toBeUndefined();
+  expect(
+    findTenantCallProblem(OF_ACME, stub(events), { scope: undefined, key: "7" }),
+  ).toBeUndefined();
 });
 
 test("an attach by name finds the tenant's own call, or any of a shared service", async () => {

@@ -1,0 +1,52 @@
+/**
+ * A tenant is the part of a cluster to which a token confines a call. Calls and messages store it
+ * as one text, in one of three forms:
+ *
+ * - the name of a scope;
+ * - a JSON list of patterns, for a token without a scope that allows only those keys. Such a user
+ *   shares one space with the backend, so only names can separate the two;
+ * - "", for a token that allows all that has no scope.
+ */
+import { matchesWildcard } from "#base/fits-pattern";
+
+/** @param keys the patterns of the token, or undefined if it allows all keys */
+export function tenantWithoutScope(keys: readonly string[] | undefined): string {
+  // The empty pattern allows services without keys. All users have it, so it names nobody's key.
+  return keys === undefined ? "" : JSON.stringify([...new Set(keys)].filter(Boolean).sort());
+}
+
+export function isTenantOfKeys(tenant: string | undefined): tenant is `[${string}` {
+  return tenant?.startsWith("[") === true;
+}
+
+export function scopeOfTenant(tenant: string | undefined): string | undefined {
+  return isTenantOfKeys(tenant) ? undefined : tenant || undefined;
+}
+
+/** Returns undefined if the tenant has all keys of its scope. */
+function keysOfTenant(tenant: string | undefined): readonly string[] | undefined {
+  return isTenantOfKeys(tenant) ? JSON.parse(tenant) : undefined;
+}
+
+/** Whether a key within the tenant's scope belongs to it. */
+export function isKeyOfTenant(tenant: string | undefined, key: string | undefined): boolean {
+  const matches = (pattern: string) => key !== undefined && matchesWildcard(pattern, key);
+  return keysOfTenant(tenant)?.some(matches) ?? true;
+}
+
+/** Handlers name streams after their key, so `report/users/ada/7` is Ada's too. */
+export function isStreamOfTenant(tenant: string | undefined, name: string): boolean {
+  const key = /^(?!users\/)[^/]+\/(users\/.*)/s.exec(name)?.[1];
+  return isKeyOfTenant(tenant, name) || isKeyOfTenant(tenant, key);
+}
+
+/** Returns the tenant of one call that has the inputs of two calls in the same scope. */
+export function narrowTenant(a: string | undefined, b: string | undefined): string | undefined {
+  const [ofA, ofB] = [keysOfTenant(a), keysOfTenant(b)];
+  if (ofB === undefined || a === b) return a ?? b;
+  if (ofA === undefined) return b;
+  // A pattern is matched as a text. Only a wildcard matches its `*`, and covers all that it does.
+  return tenantWithoutScope(
+    [...ofA, ...ofB].filter((pattern) => isKeyOfTenant(a, pattern) && isKeyOfTenant(b, pattern)),
+  );
+}
