@@ -6,9 +6,9 @@ const TICKS_PER_CHECK = 10;
 
 /** Reports the maximums that the cluster is about to reach. */
 export function openMaximumNotices(parts: NodeParts & { rules: NodeRules }): Feature {
-  const { cluster, registry, rules, conditions, logger, world } = parts;
+  const { cluster, registry, rules, keys, conditions, logger, world } = parts;
   // The checks bypass `parts.documents`, whose metrics would count them as reads.
-  const sources = { documents: cluster.metadata, registry, rules: rules.registry };
+  const sources = { documents: cluster.metadata, registry, rules: rules.registry, keys };
   let ticks = 0;
   return {
     reportConditions(): void {

@@ -32,12 +32,19 @@ import {
 } from "#runtime/schema/rule-document";
 import { type StoredToken, TOKENS_BYTES_MAX, TOKENS_MAX } from "#security/auth/token-list";
 import { REVOCATIONS_BYTES_MAX } from "#security/ca/revocation-registry";
+import {
+  DESTROYED_MAX,
+  type KeyCounts,
+  ROTATED_SCOPES_MAX,
+} from "#security/encryption/key-maximums";
 
 /** The parts of a node that know what exists. All of them answer from memory. */
 export interface MaximumSources {
   readonly documents: { get(name: string): Promise<StoredDocument | undefined> };
   readonly registry: Pick<SchemaRegistry, "view" | "weight">;
   readonly rules: Pick<RuleRegistry, "view">;
+  /** A node without a master key has none. */
+  readonly keys?: { readonly counts: KeyCounts } | undefined;
   readonly nowMs: number;
 }
 
@@ -49,8 +56,8 @@ export type Maximum = readonly [
   unit: "count" | "bytes",
   /** Counts what exists now. */
   used: Reading<number>,
-  /** The command that lowers the count, without `stet`. */
-  wayBack: string,
+  /** The command that lowers the count, without `stet`, if there is one. */
+  wayBack: string | undefined,
 ];
 
 const weight: Reading<number> = ({ registry }) => registry.weight();
@@ -59,6 +66,8 @@ const releases: Reading<number> = ({ registry }) =>
 const rules: Reading<number> = (sources) => sources.rules.view().rules.length;
 const zonedBudgets: Reading<number> = (sources) => countZonedBudgets(sources.rules.view().rules);
 const pausedQueues: Reading<number> = (sources) => sources.rules.view().pausedQueues.length;
+const rotatedKeys: Reading<number> = ({ keys }) => keys?.counts.rotated ?? 0;
+const destroyedKeys: Reading<number> = ({ keys }) => keys?.counts.destroyed ?? 0;
 const subscriptions = listIn("schema/subscriptions", "subscriptions");
 const destinations = listIn("schema/events", "destinations");
 const eventRules = listIn("schema/events", "rules");
@@ -102,6 +111,8 @@ export const MAXIMUMS: readonly Maximum[] = [
   ["saved views", LIST_BYTES_MAX, "bytes", size("schema/views"), "views delete"],
   ["known causes", KNOWN_CAUSES_MAX, "count", count(causes), "causes unmark"],
   ["known causes", LIST_BYTES_MAX, "bytes", sizeOfList(causes), "causes unmark"],
+  ["scopes with a rotated key", ROTATED_SCOPES_MAX, "count", rotatedKeys, "keys destroy"],
+  ["destroyed keys", DESTROYED_MAX, "count", destroyedKeys, undefined],
 ];
 
 /** Returns one finding that names every maximum of which four fifths are used, or no finding. */
@@ -113,7 +124,7 @@ export async function findNearMaximums(
     const used = await read(sources);
     if (used * 5 < max * 4) continue;
     const share = `${Math.floor((100 * used) / max)} % of ${formatMaximum(max, unit)}`;
-    near.push(`${what} at ${share} (stet ${wayBack})`);
+    near.push(`${what} at ${share} (${wayBack ? `stet ${wayBack}` : "nothing lowers it"})`);
   }
   return near.length === 0 ? [] : [{ detail: near.join("; ") }];
 }

@@ -29,6 +29,7 @@ import {
   rotateKey,
 } from "./key-document.ts";
 import { decodeKeyDocument, encodeKeyDocument } from "./key-document-codec.ts";
+import type { KeyCounts } from "./key-maximums.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import type { MasterKey } from "./master-key.ts";
 import { keysUnknownError } from "./problems.ts";
@@ -85,6 +86,7 @@ export class ClusterKeys {
   readonly #activeListeners = new Set<() => void>();
   #keyDocument: KeyDocument | undefined;
   #version = 0;
+  #counts: KeyCounts = { destroyed: 0, rotated: 0 };
   /**
    * The current encryption. At first it has no keys and encrypts nothing, so the getter throws
    * until this node has established whether the cluster encrypts.
@@ -195,6 +197,10 @@ export class ClusterKeys {
     return this.#keyDocument?.destroyed.map(({ scope }) => scope) ?? [];
   }
 
+  get counts(): KeyCounts {
+    return this.#counts;
+  }
+
   /**
    * Calls `listener` when the keys are first available, and when the key of a scope is destroyed.
    */
@@ -211,6 +217,8 @@ export class ClusterKeys {
     const before = this.#keyDocument;
     this.#keyDocument = keyDocument;
     this.#version = version;
+    const { destroyed = [], rotations = {} } = keyDocument ?? {};
+    this.#counts = { destroyed: destroyed.length, rotated: Object.keys(rotations).length };
     // Replace the `Encryption` object, so that no destroyed key and no contents cached under such a
     // key stay in memory.
     this.#encryption = new Encryption(

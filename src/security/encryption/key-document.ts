@@ -2,6 +2,7 @@ import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign } 
 import type { SignedDestructionReceipt } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import { formatAllows } from "#core/records/formats";
+import { DESTROYED_MAX, ROTATED_SCOPES_MAX } from "./key-maximums.ts";
 import type { KeySecrets } from "./key-ring.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyTree } from "./key-tree.ts";
@@ -39,14 +40,7 @@ export interface KeyDocument {
  */
 export const KEY_DOCUMENT_NAME = "schema/keys";
 export const KEY_DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
-/**
- * The most scopes whose keys can be destroyed. Each adds about 2.1 KB to the document, which has
- * room for them beside the most rotated scopes.
- */
-const DESTROYED_MAX = 5_000;
 const ROTATIONS_MAX = 65_535;
-/** The most scopes with a rotated key. A scope stops counting when its key is destroyed. */
-const ROTATED_SCOPES_MAX = 100_000;
 /** What version 1 of the stored document holds. Releases before format 8 read no other. */
 const VERSION_1_DESTROYED_MAX = 1_000;
 const VERSION_1_ROTATED_SCOPES_MAX = 10_000;
@@ -159,7 +153,9 @@ export function destroyKey(
 ): KeyDocument {
   if (findDestructionReceipt(document, scope) !== undefined) return document;
   if (document.destroyed.length >= DESTROYED_MAX) {
-    const text = `The keys of ${DESTROYED_MAX} scopes were destroyed, and there can be no more`;
+    const text =
+      `The keys of ${DESTROYED_MAX} scopes were destroyed, and there can be no more. ` +
+      'Run "stet scopes erase", and delete the backups from before that';
     throw new ServerError("KEYS_NOT_CHANGED", text);
   }
   const leaf = keyRingOf(document).leafOf(scope);

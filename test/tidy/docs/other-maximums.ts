@@ -21,7 +21,7 @@ export function growthSection(): string {
   const rows = MAXIMUMS.map(([what, max, unit, , wayBack]) => [
     what,
     formatMaximum(max, unit),
-    `\`stet ${wayBack}\``,
+    wayBack ? `\`stet ${wayBack}\`` : "nothing",
   ]);
   return `${GROWTH}\n\n${table(["what", "at most", "to make room"], rows)}`;
 }

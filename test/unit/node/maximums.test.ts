@@ -40,7 +40,8 @@ async function openCluster() {
     ...schema,
     random: new CountingRandom(),
   });
-  return { options, documents, clock, registry, rules: await RuleRegistry.open(options) };
+  const keys = { counts: { destroyed: 0, rotated: 0 } };
+  return { options, documents, clock, keys, registry, rules: await RuleRegistry.open(options) };
 }
 
 let cluster: Awaited<ReturnType<typeof openCluster>>;
@@ -191,10 +192,16 @@ const FILLS: Readonly<Record<string, Fill>> = {
   "saved views: 1 MiB": views(9, text(100 * KIB)),
   "known causes: 500": causes(400, ""),
   "known causes: 1 MiB": causes(9, text(100 * KIB)),
+  "scopes with a rotated key: 100,000": async () => {
+    cluster.keys.counts.rotated = 80_000;
+    return async () => cluster.keys.counts.rotated--;
+  },
 };
 
 test.each(
-  MAXIMUMS.map(([what, max, unit, , wayBack]) => [what, formatMaximum(max, unit), wayBack]),
+  MAXIMUMS.flatMap(([what, max, unit, , wayBack]) =>
+    wayBack ? [[what, formatMaximum(max, unit), wayBack]] : [],
+  ),
 )("%s near %s are reported until one is removed", async (what, max, wayBack) => {
   expect(await notice()).toBeUndefined();
 
@@ -205,6 +212,13 @@ test.each(
   expect(await notice()).toBeUndefined();
 });
 
+test("only destroyed keys have no way back, and their notice says so", async () => {
+  cluster.keys.counts.destroyed = 4_000;
+
+  expect(await notice()).toBe("destroyed keys at 80 % of 5,000 (nothing lowers it)");
+  expect(MAXIMUMS.filter((row) => row[4] === undefined)).toHaveLength(1);
+});
+
 test("each way back is a command", () => {
   const { program } = createTestProgram({});
   const exists = (words: string) =>
@@ -213,7 +227,7 @@ test("each way back is a command", () => {
       return command?.commands.find((each) => each.name() === word);
     }, program) !== undefined;
 
-  expect(MAXIMUMS.map((row) => row[4]).filter((words) => !exists(words))).toEqual([]);
+  expect(MAXIMUMS.flatMap((row) => row[4] ?? []).filter((words) => !exists(words))).toEqual([]);
 });
 
 test("one notice names all maximums, and what has expired does not count", async () => {

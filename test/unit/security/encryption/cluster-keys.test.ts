@@ -286,6 +286,8 @@ test("a destruction reaches all nodes before it is reported, and is the same whe
   expect(() => second?.encryption.requireKey("a")).toThrow("was destroyed");
   expect(await second?.destroy("a")).toEqual(report);
   await expect(first?.rotate("a")).rejects.toThrow("was destroyed");
+  await first?.rotate("kept");
+  expect(first?.counts).toEqual({ destroyed: 1, rotated: 1 });
   await expect(first?.destroy("a b")).rejects.toThrow("is no scope");
 });
 
