@@ -166,7 +166,7 @@ export type JournalCommand =
   | {
       readonly kind: "send-signal";
       readonly targetId: InvocationId;
-      /** The target must belong to this tenant; see `owningTenantOf`. Needs `tenant-calls`. */
+      /** The target must belong to this tenant; see `isReachableByTenant`. Needs `tenant-calls`. */
       readonly tenant?: string | undefined;
       readonly signal: SignalId;
       /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */

@@ -355,7 +355,11 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     rerunTag: optional(4, uint),
     tenant: optional(5, string),
   }),
-  kill: variant(4, { targetId: field(1, invocationIdCodec), tenant: optional(2, string) }),
+  kill: variant(4, {
+    targetId: field(1, invocationIdCodec),
+    tenant: optional(2, string),
+    callerId: optional(3, invocationIdCodec),
+  }),
   attach: variant(5, {
     targetId: field(1, invocationIdCodec),
     sink: field(2, invocationSinkCodec),

@@ -61,9 +61,14 @@ export function isOfOtherOwner({ metadata }: InvocationStatus, message: HandlerM
     const isPlainSignal = message.kind === "signal" && message.signal !== CANCEL_SIGNAL;
     return metadata.hasRefusedBackend === true && !isPlainSignal;
   }
-  // A kill goes only to callees, and those of a shared service may be anybody's.
-  if (kind === "kill" && metadata.flow?.isShared === true) return false;
-  return !isReachableByTenant(metadata, tenant);
+  if (message.kind === "kill") {
+    // A kill goes only to callees, and those of a shared service may be anybody's. A caller whose
+    // service became shared after its acceptance has callees without a tenant.
+    const { flow, invokedBy } = metadata;
+    const isOwn = invokedBy.kind === "service" && invokedBy.invocationId === message.callerId;
+    if (isOwn || flow?.isShared === true) return false;
+  }
+  return !isReachableByTenant(metadata, tenant, kind === "signal" ? "signal" : "result");
 }
 
 function reportDropped(

@@ -48,7 +48,7 @@ export type OutboxMessage =
   | {
       readonly kind: "signal";
       readonly targetId: InvocationId;
-      /** The target must belong to this tenant; see `owningTenantOf`. Needs `tenant-calls`. */
+      /** The target must belong to this tenant; see `isReachableByTenant`. Needs `tenant-calls`. */
       readonly tenant?: string | undefined;
       readonly signal: SignalId;
       /** The tag in the awakeable's id; see `rerunTagOf`. Needs `reruns-under-key`. */
@@ -58,8 +58,9 @@ export type OutboxMessage =
   | {
       readonly kind: "kill";
       readonly targetId: InvocationId;
-      /** The tenant of the killed caller. */
+      /** These name the killed caller, if it is a tenant's. */
       readonly tenant?: string | undefined;
+      readonly callerId?: InvocationId | undefined;
     }
   | {
       readonly kind: "attach";

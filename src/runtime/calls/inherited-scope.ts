@@ -63,7 +63,7 @@ export function streamAddressOfCall(
   const own = caller?.scopeRule || isConfined(caller) ? ownScopeOf(caller) : undefined;
   if (violatesScopeConfinement(caller, named || undefined)) return SCOPE_CONFINED_MESSAGE;
   if (!isStreamOfTenant(caller?.tenant, key)) {
-    return `${KEYS_CONFINED_MESSAGE}. Name the stream so, or use it in a service with stet.scope = "shared"`;
+    return `${KEYS_CONFINED_MESSAGE}. Name the stream so, or add its name to the token's "keys"`;
   }
   if (isConfined(caller)) return checked({ scope: own, name: stripStreamScopePrefix(key, own) });
   const address = parseStreamAddress(key);

@@ -237,7 +237,7 @@ export function testConfinement(getShop: () => Shop): void {
     for (const given of [...refused, ...refused.map(through)]) {
       expect((await post(unscopedUser, "call/Open/relay", given)).json).toMatchObject({
         code: 400,
-        message: expect.stringMatching(/only the keys of its token.*"shared"/),
+        message: expect.stringMatching(/only the keys of its token.*"(shared|keys)"/),
       });
     }
     expect([
@@ -256,7 +256,7 @@ export function testConfinement(getShop: () => Shop): void {
     ]);
   });
 
-  test("users without a tenant share a group only in an object, with their common keys", async () => {
+  test("users without a tenant share no singleton, and each has their own rights in a batch", async () => {
     const member = (user: string) => logIn({ user, keys: ["", "room", `users/${user}/*`] });
     const [ada, bob] = [await member("ada"), await member("bob")];
     const together = async (given: Call) => {
@@ -271,7 +271,16 @@ export function testConfinement(getShop: () => Shop): void {
 
     expect(await heard("ada's run")).not.toBe(await heard("bob's run"));
     expect(await together(read("users/ada/1"))).toBe(400);
-    expect(await together(read("room"))).toMatchObject([EMPTY]);
+    expect(await together(read("users/bob/1"))).toMatchObject([EMPTY]);
+  });
+
+  test("a token with its own keys and plain services needs a user or a scope", async () => {
+    const keys = ["", "a"];
+    const bodies = [{ keys }, { keys, scope: "acme" }, { keys: ["a"] }, { keys: ["", "*"] }];
+
+    const answers = bodies.map((body) => shop.post(backend[0], "/stet.tokens", body));
+
+    expect((await Promise.all(answers)).map(({ status }) => status)).toEqual([400, 201, 201, 201]);
   });
 
   test("the view of a call names the scope of its streams", async () => {
@@ -298,12 +307,12 @@ export function testConfinement(getShop: () => Shop): void {
   test("a delayed call, onFailure and a rerun stay in the tenant", async () => {
     const secret = read("@acme/users/ada/1");
     const tell = (name: string) => ({ name, call: secret });
-    const rerun = async (token: string, client: Client, name: string) => {
+    const rerun = async (token: string, client: Client, name: string, input = tell(name)) => {
       const first = { name: "first", call: read("none") };
       const { invocationId: id } = (await post(client, "send/Open/tell", first)).json;
       await shop.get(shop.root, `/restate/attach/${id}`);
       const url = `${shop.cluster.node.admin}/stet/invocations/${id}/rerun`;
-      const answer = await exchange("POST", url, { input: tell(name) }, shop.cluster.as(token));
+      const answer = await exchange("POST", url, { input }, shop.cluster.as(token));
       expect(answer.status, JSON.stringify(answer.json)).toBe(200);
     };
     const operator = {
@@ -316,7 +325,11 @@ export function testConfinement(getShop: () => Shop): void {
     await call(beta, "Open/fail", secret);
     await rerun(shop.root, beta, "rerun");
     await rerun(await shop.cluster.createToken(operator), [backend[0], "beta"], "own rerun");
+    const ofKeys = { ...operator, name: "of-keys", limits: { scopes: [""], keys: ["", "a"] } };
+    const imported = { name: "of keys", call: read("import/7") };
+    await rerun(await shop.cluster.createToken(ofKeys), backend, imported.name, imported);
 
+    expect(await heard(imported.name)).toBe("400");
     for (const name of ["later", "onFailure", "rerun", "own rerun"])
       expect(JSON.parse(await heard(name)), name).toMatchObject(EMPTY);
   });

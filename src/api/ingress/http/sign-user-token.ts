@@ -125,6 +125,13 @@ function readRequest(body: Uint8Array) {
     expiresIn === undefined ? usual : parseDurationMember("expires_in", expiresIn, max);
   if (typeof lastsMs === "string") throw invalidArgument(lastsMs);
   const keys = readPatterns("keys", members["keys"]);
+  // Tokens without a user have one identity, and only keys or a scope keep their calls apart.
+  if ((user ?? scope) === undefined && keys?.includes("") && !keys.includes("*")) {
+    throw invalidArgument(
+      'give the token a "user". Without a user or a scope, all tokens with "" in "keys" would ' +
+        "get each other's results from services without keys",
+    );
+  }
   const wanted: AccessPatterns = {
     // The empty pattern stands for what has no scope, and for services without keys.
     scopes: [scope ?? ""],

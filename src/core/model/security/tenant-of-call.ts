@@ -2,7 +2,7 @@
 import type { CallFlow } from "../flow/flow.ts";
 import type { InvocationMetadata } from "../invocation-status.ts";
 import type { InvocationTarget } from "../invocation-target.ts";
-import { isKeyOfTenant, isTenantOfKeys, scopeOfTenant } from "./tenant.ts";
+import { coversTenant, isKeyOfTenant, isTenantOfKeys, scopeOfTenant } from "./tenant.ts";
 
 /** The fields of a request or an invocation that say whose it is. */
 type OwnedCall = Pick<InvocationMetadata, "target" | "invokedBy" | "flow">;
@@ -11,31 +11,33 @@ export const KEY_TAKEN_MESSAGE =
   "the idempotency key belongs to a call of another tenant, or of the backend. Give the called " +
   'service stet.scope = "inherit" or "shared", or put the tenant into the key';
 
-/** An invocation without a scope belongs to the tenant whose call has started it, if any. */
-export function owningTenantOf({
-  target,
-  flow,
-}: {
-  readonly target: Pick<InvocationTarget, "scope">;
-  readonly flow?: CallFlow | undefined;
-}): string {
-  return target.scope ?? flow?.tenant ?? "";
+/** Returns the tenant of a call, unless its service was shared when the call was made. */
+export function confiningTenantOf(flow: CallFlow | undefined): string | undefined {
+  return flow?.isShared === true ? undefined : flow?.tenant;
 }
 
 /**
- * Whether a tenant's handler may attach to an invocation or signal it. That includes what a
- * backend's call in the tenant has started outside it, such as a reminder that a user cancels. A
- * workflow's run is left out, since its key gives its id.
+ * Whether a tenant's handler may get the result of an invocation, or signal it. One without a scope
+ * belongs to the tenant whose call has started it.
+ *
+ * A tenant also reaches what others have started from its scope or its keys, such as a reminder
+ * that a user cancels. A workflow's run is left out, since its key gives its id. Users may have a
+ * key in common, so they get no result that way which can be another user's.
  */
-export function isReachableByTenant(call: OwnedCall, tenant: string): boolean {
-  const { target, invokedBy } = call;
-  const owner = owningTenantOf(call);
-  if (owner === tenant || scopeOfTenant(owner) !== undefined) return owner === tenant;
+export function isReachableByTenant(
+  { target, invokedBy, flow }: OwnedCall,
+  tenant: string,
+  access: "result" | "signal" = "result",
+): boolean {
+  const owner = target.scope ?? flow?.tenant ?? "";
+  if (coversTenant(tenant, owner)) return true;
+  if (scopeOfTenant(owner) !== undefined) return false;
   const isInside = ({ scope, key }: InvocationTarget) =>
     scope === scopeOfTenant(tenant) && isKeyOfTenant(tenant, key);
   if (isInside(target)) return true;
-  const isRun = target.handlerType === "workflow";
-  return !isRun && invokedBy.kind === "service" && isInside(invokedBy.target);
+  const mayBePrivate = isTenantOfKeys(tenant) && (owner !== "" || target.key !== undefined);
+  if (target.handlerType === "workflow" || (mayBePrivate && access === "result")) return false;
+  return invokedBy.kind === "service" && isInside(invokedBy.target);
 }
 
 /**

@@ -40,13 +40,10 @@ export function isStreamOfTenant(tenant: string | undefined, name: string): bool
   return isKeyOfTenant(tenant, name) || isKeyOfTenant(tenant, key);
 }
 
-/** Returns the tenant of one call that has the inputs of two calls in the same scope. */
-export function narrowTenant(a: string | undefined, b: string | undefined): string | undefined {
-  const [ofA, ofB] = [keysOfTenant(a), keysOfTenant(b)];
-  if (ofB === undefined || a === b) return a ?? b;
-  if (ofA === undefined) return b;
+/** Whether a tenant is the owner, or has all of its keys, as a user who has gained one since. */
+export function coversTenant(tenant: string, owner: string): boolean {
+  if (tenant === owner) return true;
+  const keys = isTenantOfKeys(tenant) ? (keysOfTenant(owner) ?? []) : [];
   // A pattern is matched as a text. Only a wildcard matches its `*`, and covers all that it does.
-  return tenantWithoutScope(
-    [...ofA, ...ofB].filter((pattern) => isKeyOfTenant(a, pattern) && isKeyOfTenant(b, pattern)),
-  );
+  return keys.length > 0 && keys.every((pattern) => isKeyOfTenant(tenant, pattern));
 }

@@ -6,6 +6,7 @@ import {
   KILLED,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
+import { confiningTenantOf } from "#core/model/security/tenant-of-call";
 import type { CommandOf, RequestId } from "../command.ts";
 import { completeInvocation, completeUnstarted, type StartedStatus } from "../completion.ts";
 import { hasRunBefore, leaveLimitQueue } from "../flow-control/admission.ts";
@@ -100,13 +101,13 @@ function killStarted(
 ): PartitionReply | "goes-on" {
   const { length } = status.journal;
   const end = Math.min(length, from + ENTRIES_PER_RECORD_MAX);
-  const { flow } = status.metadata;
-  const tenant = flow?.isShared === true ? undefined : flow?.tenant;
+  const tenant = confiningTenantOf(status.metadata.flow);
+  const caller = tenant !== undefined && { tenant, callerId: id };
   for (const { body } of turn.state.journals.select(id, { from, end, filter: CALLEE_IDS })) {
     const { result } = decodeNotification(body);
     assert(result.kind === "invocation-id", "this completion names the callee");
     const targetId = result.invocationId as InvocationId;
-    sendThroughOutbox(turn, { kind: "kill", targetId, ...(tenant !== undefined && { tenant }) });
+    sendThroughOutbox(turn, { kind: "kill", targetId, ...caller });
   }
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < length) {

@@ -22,7 +22,7 @@ import {
   UNREADABLE_COST,
   unpackEncryptedParts,
 } from "#core/model/index";
-import { narrowTenant } from "#core/model/security/tenant";
+import { confiningTenantOf } from "#core/model/security/tenant-of-call";
 import { acceptRequest } from "../accept-request.ts";
 import type { InvocationEnding } from "../completion.ts";
 import { limitLevelsWithRules } from "../flow-control/levels.ts";
@@ -50,8 +50,11 @@ export function batchFillOf(members: readonly GroupMember[], itemsMax: number): 
   return Math.max(items / itemsMax, bytes / BATCH_BYTES_MAX);
 }
 
-/** Splits calls, in order, into batches whose cost exceeds no rate or budget. */
-export function splitBatchByCostLimits(
+/**
+ * Splits calls, in order, into batches whose cost exceeds no rate or budget. A batch has the rights
+ * of one tenant or of the backend, so it also ends where the caller changes between those.
+ */
+export function splitBatch(
   { state }: Turn,
   members: readonly GroupMember[],
 ): readonly GroupMember[][] {
@@ -69,7 +72,9 @@ export function splitBatchByCostLimits(
     const cost = member.call?.flow?.cost ?? [];
     sum = addUnits(sum, cost);
     const last = batches.at(-1);
-    if (last !== undefined && amounts.every(({ unit, count }) => unitCountOf(sum, unit) <= count)) {
+    const fits = amounts.every(({ unit, count }) => unitCountOf(sum, unit) <= count);
+    const tenant = confiningTenantOf(member.call?.flow);
+    if (last !== undefined && fits && confiningTenantOf(last[0]?.call?.flow) === tenant) {
       last.push(member);
     } else {
       batches.push([member]);
@@ -122,8 +127,8 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   const priority = Math.min(...flows.map((flow) => flow.priority ?? PRIORITIES.usual));
   return {
     ...flows[0],
-    // The input of each tenant's call confines the batch, also if a backend's call came first.
-    tenant: flows.map(({ tenant }) => tenant).reduce(narrowTenant, undefined),
+    // A service may stop being shared before its batch runs, and a tenant's input then confines it.
+    tenant: flows.find(({ tenant }) => tenant !== undefined)?.tenant,
     cost: [...cost],
     priority: priority === PRIORITIES.usual ? undefined : priority,
   };

@@ -4,12 +4,7 @@
 import { GROUP_CALLS_MAX, type InvocationId, TIME_MS_MAX } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import {
-  BATCH_NEEDS_LIST_FAILURE,
-  batchFillOf,
-  runBatch,
-  splitBatchByCostLimits,
-} from "./batch.ts";
+import { BATCH_NEEDS_LIST_FAILURE, batchFillOf, runBatch, splitBatch } from "./batch.ts";
 import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
 import { expireRecordOrderWaits } from "./record-order.ts";
 import { emptyGroup, newGroupRunId, refuseMember, runNewestMember } from "./runs.ts";
@@ -82,7 +77,7 @@ export function closeWindow(turn: Turn, groupId: InvocationId, group: Group): vo
     runNewestMember(turn, newGroupRunId(turn, groupId), emptyGroup(service), waiting);
     return;
   }
-  for (const calls of splitBatchByCostLimits(turn, waiting)) {
+  for (const calls of splitBatch(turn, waiting)) {
     runBatch(turn, newGroupRunId(turn, groupId), { service, waiting: calls });
   }
 }

@@ -4,7 +4,7 @@
  */
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
-import { owningTenantOf } from "#core/model/security/tenant-of-call";
+import { tenantWithoutScope } from "#core/model/security/tenant";
 import { formatAllows } from "#core/records/formats";
 import { journalWithInput } from "#core/state-machine/given-results";
 import type { PartitionState } from "#core/state-machine/index";
@@ -38,7 +38,7 @@ export function findRerunFlowControl(
     return readRerunFlow(state, request, sources);
   const metadata = state.invocations.get(request.invocationId)?.metadata;
   if (metadata === undefined) return undefined;
-  const tenant = owningTenantOf(metadata);
+  const tenant = metadata.target.scope ?? tenantWithoutScope(request.tokenLimits?.keys);
   const flow = readRerunFlow(state, { ...request, tenant }, sources);
   return { cost: [], ...(flow ?? metadata.flow), tenant };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isStreamOfTenant, narrowTenant, tenantWithoutScope } from "#core/model/security/tenant";
+import { coversTenant, isStreamOfTenant, tenantWithoutScope } from "#core/model/security/tenant";
 
 const ofKeys = (...keys: string[]) => tenantWithoutScope(keys);
 const ADA = ofKeys("users/ada", "users/ada/*", "", "7");
@@ -19,14 +19,15 @@ test.each([
 });
 
 test.each([
-  [undefined, undefined, undefined],
-  [undefined, "acme", "acme"],
-  [undefined, "", ""],
-  [undefined, ADA, ADA],
-  ["", ADA, ADA],
-  [ofKeys("rooms/*", "a"), ofKeys("rooms/1", "b"), '["rooms/1"]'],
-  [ofKeys("b", "a"), ofKeys("a", "b", "c"), '["a","b"]'],
-  [ofKeys("a"), ofKeys("b"), "[]"],
-])("a batch of %j and %j is confined to %j", (a, b, expected) => {
-  expect([narrowTenant(a, b), narrowTenant(b, a)]).toEqual([expected, expected]);
+  ["acme", "acme", true],
+  ["acme", ADA, false],
+  [ADA, "", false],
+  [ofKeys("b", "a"), ofKeys("a", "b", "a"), true],
+  [ofKeys("a", "b"), ofKeys("a"), true],
+  [ofKeys("a"), ofKeys("a", "b"), false],
+  [ofKeys("rooms/*"), ofKeys("rooms/1"), true],
+  [ofKeys("rooms/1"), ofKeys("rooms/*"), false],
+  [ADA, ofKeys(""), false],
+])("%s covers %s: %s", (tenant, owner, expected) => {
+  expect(coversTenant(tenant, owner)).toBe(expected);
 });

@@ -6,7 +6,11 @@ import {
   type InvocationRequest,
   type JournalCommand,
 } from "#core/model/index";
-import { isKeyOfOtherOwner, KEY_TAKEN_MESSAGE } from "#core/model/security/tenant-of-call";
+import {
+  isKeyOfOtherOwner,
+  isReachableByTenant,
+  KEY_TAKEN_MESSAGE,
+} from "#core/model/security/tenant-of-call";
 import type { Effect } from "#core/state-machine/index";
 import { TestPartition } from "#fixtures/partition";
 import {
@@ -88,6 +92,22 @@ test.each<[keyof typeof UNSCOPED, readonly (keyof typeof UNSCOPED)[]]>([
   );
 
   expect(joined.map(([name]) => name)).toEqual(expected);
+});
+
+test.each([
+  [undefined, undefined, true],
+  [undefined, "users/bob", false],
+  ['["bob","room"]', undefined, false],
+])("Ada signals what %s starts from her room with the key %s, and attaches: %s", (by, key, may) => {
+  const started = {
+    target: { ...target(), key },
+    invokedBy: from(undefined, "room"),
+    flow: flowOf(by),
+  };
+
+  expect(isReachableByTenant(started, '["ada","room"]', "signal")).toBe(true);
+  expect(isReachableByTenant(started, '["ada","room"]')).toBe(may);
+  expect(isReachableByTenant(started, '["ada"]', "signal")).toBe(false);
 });
 
 /** Starts a handler of a tenant, or of the backend, that calls or sends to `CHARGE`. */
@@ -174,6 +194,17 @@ test.each([
   await partition.apply({ kind: "deliver", producer: 1, items: [{ sequence: 1, message }] });
 
   expect(await partition.status(CHARGE)).toBe(status);
+});
+
+test("a kill reaches what a tenant's call has started since its service became shared", async () => {
+  const partition = await TestPartition.open();
+  await partition.apply(invoke(OWNER, { flow: flowOf("acme") }));
+  const made = { call: callOf(CHARGE), invocationIdCompletionId: 1, completionId: 2 };
+  await partition.attempt(OWNER, PIN, command({ kind: "call", ...made }));
+
+  await kill(partition, OWNER);
+
+  expect(await partition.status(CHARGE)).toBe("completed");
 });
 
 test("the backend still signals a call that has refused it", async () => {
