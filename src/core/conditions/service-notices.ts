@@ -97,8 +97,9 @@ export const SERVICE_NOTICES = {
       "Stet dropped a send, signal, cancellation or awakeable's result in the last hour, because " +
       "its idempotency key or its target belongs to another tenant, or to the backend",
     action:
-      'For a send, give the called service stet.scope = "inherit" or "shared", or put the tenant ' +
-      'into the key. For a tenant\'s signal, give the sending service "shared". Then send it again',
+      "If it should have arrived, send it again after this change. For a send, put the tenant or " +
+      "user into the key. For a signal, check its target in the sending handler, and give that " +
+      'service stet.scope = "shared", with which it reaches the calls of all tenants',
     holdsMs: HOUR_MS,
   },
 } as const;

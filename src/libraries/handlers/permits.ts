@@ -181,7 +181,10 @@ function pathOf(context: Context, limit: SelectedLimit): string {
     );
     return [limit.name, ...parts].join("/");
   }
-  const problem = "keys" in limit ? "a key is empty or no text" : "this call has no scope";
+  const problem =
+    "keys" in limit
+      ? "a key is empty or no text"
+      : "this call has no scope. Without tenants, use eachKey";
   const message = `The limit ${limit.name} counts each tenant or key, and ${problem}`;
   throw new TerminalError(message, { errorCode: 400 });
 }

@@ -20,7 +20,7 @@ export const SCOPE_CONFINED_MESSAGE =
 
 /** The start of the error message for a name outside the keys of a token without a scope. */
 export const KEYS_CONFINED_MESSAGE =
-  "without a scope, an end user's call reaches only the keys of its token, such as users/ada/7";
+  "without a scope, a user's call reaches only the keys of its token (users/NAME/* by default)";
 
 /** Whether a handler reaches only the streams, lists, links and budgets of `ownScopeOf`. */
 export function isConfined(caller: CallingHandler | undefined): boolean {

@@ -51,7 +51,7 @@ export function findTenantCallProblem(
 
 /** Returns the error message for an object or workflow outside the keys of a call's token. */
 export function describeOtherKey(service: string): string {
-  const remedy = `Use such a key, or give ${service} stet.scope = "shared" if all users may reach it`;
+  const remedy = `Use one, or give ${service} stet.scope = "shared" if all users may call it`;
   return `${KEYS_CONFINED_MESSAGE}. ${remedy}`;
 }
 

@@ -63,7 +63,8 @@ async function answer(
   // A handler would take a filtered list for the whole, as when it checks that a name is free.
   if (isTenantOfKeys(caller?.tenant)) {
     const remedy =
-      'Let the user list at the ingress, or list in a service with stet.scope = "shared"';
+      'Let the user list at the ingress. A service with stet.scope = "shared" can list too, ' +
+      "but its handlers reach the data of all users";
     throw invalid(`${OBJECTS_SERVICE}/list: ${KEYS_CONFINED_MESSAGE}. ${remedy}`);
   }
   const value = encodeJson(await lists.list(service, range, query));

@@ -178,7 +178,8 @@ export function buildCallCommand(
   const isOfTenant = endUser !== undefined || isLimitedToScopes(entrance.limits, target);
   const tenant =
     isOfTenant && entry.allowsTenants()
-      ? (target.scope ?? tenantWithoutScope(allowedKeyPatterns(entrance.limits, target)))
+      ? (target.scope ??
+        tenantWithoutScope(allowedKeyPatterns(entrance.limits, target), endUser?.keyPrefix))
       : undefined;
   const { id, isFresh, idempotencyKey, retention, flow } = buildCallOrThrow(
     entry,

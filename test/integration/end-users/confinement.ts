@@ -426,7 +426,7 @@ export function testConfinement(getShop: () => Shop): void {
   });
 
   test("an id gives a user without a tenant no call of the backend or of another user", async () => {
-    const bob = await logIn({ user: "bob" });
+    const bob = await logIn({ user: "bob", keys: ["", "users/ada", "users/ada/*"] });
     const others = [await startWaiting(bob, "of bob"), await startWaiting(backend, "not ada's")];
     const own = await startWaiting(unscopedUser, "of ada");
 

@@ -15,7 +15,7 @@ const GROWTH = `## As a cluster grows
 
 These maximums count what exists now. From four fifths of one, \`stet cluster health\` shows the
 notice \`MAXIMUM_NEAR\`, and its alert fires. The cluster stays healthy. Schedules, nodes and
-the ids of nodes have no maximum.`;
+the ids of nodes have no maximum. Destroy a key only when nobody needs its scope's data.`;
 
 export function growthSection(): string {
   const rows = MAXIMUMS.map(([what, max, unit, , wayBack]) => [

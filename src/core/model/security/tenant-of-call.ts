@@ -8,8 +8,8 @@ import { coversTenant, isKeyOfTenant, isTenantOfKeys, scopeOfTenant } from "./te
 type OwnedCall = Pick<InvocationMetadata, "target" | "invokedBy" | "flow">;
 
 export const KEY_TAKEN_MESSAGE =
-  "the idempotency key belongs to a call of another tenant, or of the backend. Give the called " +
-  'service stet.scope = "inherit" or "shared", or put the tenant into the key';
+  "the idempotency key belongs to a call of another tenant or user, or of the backend. Put the " +
+  'tenant or user into the key. With scopes, you can give the service stet.scope = "inherit"';
 
 /** Returns the tenant of a call, unless its service was shared when the call was made. */
 export function confiningTenantOf(flow: CallFlow | undefined): string | undefined {

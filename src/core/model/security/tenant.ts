@@ -9,10 +9,14 @@
  */
 import { matchesWildcard } from "#base/fits-pattern";
 
-/** @param keys the patterns of the token, or undefined if it allows all keys */
-export function tenantWithoutScope(keys: readonly string[] | undefined): string {
+/**
+ * @param keys the patterns of the token, or undefined if it allows all keys
+ * @param user a hash of the user, which counts as one more key, so that users with the same
+ *   patterns stay apart
+ */
+export function tenantWithoutScope(keys: readonly string[] | undefined, user = ""): string {
   // The empty pattern allows services without keys. All users have it, so it names nobody's key.
-  return keys === undefined ? "" : JSON.stringify([...new Set(keys)].filter(Boolean).sort());
+  return keys === undefined ? "" : JSON.stringify([...new Set(keys), user].filter(Boolean).sort());
 }
 
 export function isTenantOfKeys(tenant: string | undefined): tenant is `[${string}` {

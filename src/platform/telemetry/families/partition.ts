@@ -89,7 +89,8 @@ function leaderFamilies(registry: MetricRegistry) {
     timerFireDelay: registry.summary("timer_fire_delay_seconds", "How late timers fire."),
     timersLoaded: registry.readGauge(
       "stet_timers_loaded",
-      "Timers in memory: the earliest ones of the partitions led here.",
+      "Timers in memory: a bounded number of the earliest ones of the partitions led here. " +
+        "One that was removed from the store counts until it is due or displaced.",
     ),
     scanAge: registry.readGauge(
       "stet_background_scan_age_seconds",
