@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { chromium } from "playwright-core";
-import { findChromium } from "../../fixtures/chromium.ts";
+import { FRUGAL_FLAGS, findChromium } from "../../fixtures/chromium.ts";
 import { isolateNetwork } from "../../fixtures/loopback.ts";
 import { NodeProcess } from "../../fixtures/node-process.ts";
 import { explainUsage, readFlags, UsageError } from "../../fixtures/usage-error.ts";
@@ -85,7 +85,7 @@ async function main(): Promise<number> {
   const pages = PAGES.filter((page) => wanted.some((text) => page.includes(text)));
   if (pages.length === 0) throw new UsageError(`No page has "${values.page}" in its address`);
   await isolateNetwork();
-  const browser = await chromium.launch({ executablePath: findChromium() });
+  const browser = await chromium.launch({ executablePath: findChromium(), args: FRUGAL_FLAGS });
   const shop = await serveShop();
   const original = await NodeProcess.start({ target: "original", name: "original" });
   const stet = await NodeProcess.start({ name: "stet" });

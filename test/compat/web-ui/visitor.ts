@@ -25,6 +25,8 @@ const TURN_MS = 45_000;
 const LOAD_MS = 180_000;
 /** Animations would take most of the processor time. */
 const LOOK = { viewport: { width: 1_600, height: 1_200 }, reducedMotion: "reduce" } as const;
+/** A transparent page has its layout and its text, and Chromium need not draw it. */
+const UNDRAWN = "html { opacity: 0 } *, ::before, ::after { animation: none !important }";
 const DIFFERENT: readonly (readonly [RegExp, string])[] = [
   [/\b(?:inv|dp|vq|sign|prom)_1\w+/g, "$ID"],
   [/\$ID…\w+/g, "$ID"],
@@ -64,6 +66,8 @@ export class Visitor {
     page.setDefaultTimeout(LOAD_MS);
     const visitor = new Visitor(page);
     await page.goto(`${origin}/ui/`);
+    await page.evaluate(`document.adoptedStyleSheets.push(new CSSStyleSheet());
+      document.adoptedStyleSheets.at(-1).replaceSync(${JSON.stringify(UNDRAWN)})`);
     await visitor.#read([], FIRST_QUIET_MS);
     return visitor;
   }
@@ -82,7 +86,7 @@ export class Visitor {
 
   /** Saves what the page looks like, as PNG. */
   async draw(file: string): Promise<void> {
-    await this.#page.screenshot({ path: file });
+    await this.#page.screenshot({ path: file, style: "html { opacity: 1 !important }" });
   }
 
   /** @param before what the page said that was left */
