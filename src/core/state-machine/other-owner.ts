@@ -57,10 +57,8 @@ export function dropIfOfOtherOwner(turn: Turn, message: HandlerMessage): boolean
  */
 export function isOfOtherOwner({ metadata }: InvocationStatus, message: HandlerMessage): boolean {
   const { kind, tenant } = message;
-  if (tenant === undefined) {
-    const isPlainSignal = message.kind === "signal" && message.signal !== CANCEL_SIGNAL;
-    return metadata.hasRefusedBackend === true && !isPlainSignal;
-  }
+  const isPlainSignal = message.kind === "signal" && message.signal !== CANCEL_SIGNAL;
+  if (tenant === undefined) return metadata.hasRefusedBackend === true && !isPlainSignal;
   if (message.kind === "kill") {
     // A kill goes only to callees, and those of a shared service may be anybody's. A caller whose
     // service became shared after its acceptance has callees without a tenant.
@@ -68,7 +66,9 @@ export function isOfOtherOwner({ metadata }: InvocationStatus, message: HandlerM
     const isOwn = invokedBy.kind === "service" && invokedBy.invocationId === message.callerId;
     if (isOwn || flow?.isShared === true) return false;
   }
-  return !isReachableByTenant(metadata, tenant, kind === "signal" ? "signal" : "result");
+  // A cancellation of a call with an idempotency key may come from a caller that it has refused.
+  const isMeant = isPlainSignal || (kind === "signal" && metadata.idempotencyKey === undefined);
+  return !isReachableByTenant(metadata, tenant, isMeant ? "signal" : "result");
 }
 
 function reportDropped(

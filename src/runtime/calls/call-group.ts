@@ -17,7 +17,7 @@ import {
   isWorkflowRun,
 } from "#core/model/index";
 import { countJsonItems } from "#core/model/json/json-scan";
-import { isTenantOfKeys } from "#core/model/security/tenant";
+import { identityOfTenant, isTenantOfKeys } from "#core/model/security/tenant";
 import {
   allowedKeyPatterns,
   type TokenRestrictions,
@@ -55,7 +55,16 @@ export function withCallGroup(
   call: CallGroupInputs,
 ): ParsedCallFlow {
   if (source.flow?.group === undefined) return found;
-  const { target, limitKey, headers, payload, sentJson, tokenLimits, user: caller, tenant } = call;
+  const {
+    target,
+    limitKey,
+    headers,
+    payload,
+    sentJson,
+    tokenLimits,
+    user: caller,
+    tenant = "",
+  } = call;
   const { policy, name } = source.flow.group;
   const isBatch = policy.mode === "batch";
   const items = isBatch ? lengthOf(payload) : undefined;
@@ -84,11 +93,11 @@ export function withCallGroup(
   const user = isOfUser ? caller + (keys ? groupIdOf({ ...target, key }, keys) : "") : undefined;
   const owner = user ?? (isBatch ? undefined : keys);
   // Outside its scope, a tenant's call is grouped only with that tenant's, for the same reason.
-  const isApart = isTenantOfKeys(tenant) ? !isInObject && owner === undefined : Boolean(tenant);
+  const isApart = isTenantOfKeys(tenant) ? !isInObject && owner === undefined : tenant !== "";
   const isOutside = isApart && target.scope === undefined && !source.resolved?.isShared;
   const owners = [
     ...(owner === undefined ? [] : [owner]),
-    ...(isOutside && policy.mode !== "refuse" ? [`@${tenant}`] : []),
+    ...(isOutside && policy.mode !== "refuse" ? [`@${identityOfTenant(tenant)}`] : []),
   ];
   const flow = user === undefined ? found.flow : { ...found.flow, user };
   const input = { key: target.key, scope: target.scope, headers, payload, sentJson };

@@ -313,7 +313,7 @@ export function testConfinement(getShop: () => Shop): void {
       await shop.get(shop.root, `/restate/attach/${id}`);
       const url = `${shop.cluster.node.admin}/stet/invocations/${id}/rerun`;
       const answer = await exchange("POST", url, { input }, shop.cluster.as(token));
-      expect(answer.status, JSON.stringify(answer.json)).toBe(200);
+      expect(answer.status, JSON.stringify(answer.json)).toBe(name === "refused" ? 403 : 200);
     };
     const operator = {
       name: "beta-support",
@@ -327,9 +327,17 @@ export function testConfinement(getShop: () => Shop): void {
     await rerun(await shop.cluster.createToken(operator), [backend[0], "beta"], "own rerun");
     const ofKeys = { ...operator, name: "of-keys", limits: { scopes: [""], keys: ["", "a"] } };
     const imported = { name: "of keys", call: read("import/7") };
-    await rerun(await shop.cluster.createToken(ofKeys), backend, imported.name, imported);
+    const narrow = await shop.cluster.createToken(ofKeys);
+    const wide = await shop.cluster.createToken({
+      ...ofKeys,
+      name: "wide",
+      limits: { scopes: [""] },
+    });
+    await rerun(narrow, backend, imported.name, imported);
+    await rerun(narrow, unscopedUser, "refused");
+    await rerun(wide, unscopedUser, "of a user", { ...imported, name: "of a user" });
 
-    expect(await heard(imported.name)).toBe("400");
+    expect([await heard(imported.name), await heard("of a user")]).toEqual(["400", "400"]);
     for (const name of ["later", "onFailure", "rerun", "own rerun"])
       expect(JSON.parse(await heard(name)), name).toMatchObject(EMPTY);
   });

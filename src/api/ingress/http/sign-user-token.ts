@@ -71,6 +71,7 @@ async function answer(
     onOutside?.();
     throw new IngressError("ROLE_INSUFFICIENT", describeRestrictionRefusal(limits ?? {}));
   }
+  if (others.user === undefined) requireSeparateCalls(narrowed);
   const { fingerprint: signer, expiresAtMs: endMs } = pass.identity;
   const expiresAtMs = Math.min(clock.nowMs() + lastsMs, endMs);
   if (expiresAtMs <= clock.nowMs()) {
@@ -101,6 +102,15 @@ async function answer(
   return { status: 201, headers: [...headers, "cache-control", "no-store"], body };
 }
 
+/** Tokens without a user have one identity, so only keys or a scope keep their calls apart. */
+function requireSeparateCalls({ scopes, keys }: AccessPatterns): void {
+  if (scopes?.[0] !== "" || !keys?.includes("") || keys.includes("*")) return;
+  throw invalidArgument(
+    'give the token a "user". Without a user or a scope, all tokens with "" in "keys" would ' +
+      "get each other's results from services without keys",
+  );
+}
+
 function readRequest(body: Uint8Array) {
   const members = parseJsonParameter(body, EXAMPLE);
   if (typeof members === "string") throw invalidArgument(members);
@@ -125,13 +135,6 @@ function readRequest(body: Uint8Array) {
     expiresIn === undefined ? usual : parseDurationMember("expires_in", expiresIn, max);
   if (typeof lastsMs === "string") throw invalidArgument(lastsMs);
   const keys = readPatterns("keys", members["keys"]);
-  // Tokens without a user have one identity, and only keys or a scope keep their calls apart.
-  if ((user ?? scope) === undefined && keys?.includes("") && !keys.includes("*")) {
-    throw invalidArgument(
-      'give the token a "user". Without a user or a scope, all tokens with "" in "keys" would ' +
-        "get each other's results from services without keys",
-    );
-  }
   const wanted: AccessPatterns = {
     // The empty pattern stands for what has no scope, and for services without keys.
     scopes: [scope ?? ""],

@@ -2,7 +2,13 @@
 import type { CallFlow } from "../flow/flow.ts";
 import type { InvocationMetadata } from "../invocation-status.ts";
 import type { InvocationTarget } from "../invocation-target.ts";
-import { coversTenant, isKeyOfTenant, isTenantOfKeys, scopeOfTenant } from "./tenant.ts";
+import {
+  coversTenant,
+  identityOfTenant,
+  isKeyOfTenant,
+  isTenantOfKeys,
+  scopeOfTenant,
+} from "./tenant.ts";
 
 /** The fields of a request or an invocation that say whose it is. */
 type OwnedCall = Pick<InvocationMetadata, "target" | "invokedBy" | "flow">;
@@ -30,7 +36,8 @@ export function isReachableByTenant(
   access: "result" | "signal" = "result",
 ): boolean {
   const owner = target.scope ?? flow?.tenant ?? "";
-  if (coversTenant(tenant, owner)) return true;
+  if (identityOfTenant(tenant) === identityOfTenant(owner) && coversTenant(tenant, owner))
+    return true;
   if (scopeOfTenant(owner) !== undefined) return false;
   const isInside = ({ scope, key }: InvocationTarget) =>
     scope === scopeOfTenant(tenant) && isKeyOfTenant(tenant, key);

@@ -3,20 +3,19 @@
  * as one text, in one of three forms:
  *
  * - the name of a scope;
- * - a JSON list of patterns, for a token without a scope that allows only those keys. Such a user
- *   shares one space with the backend, so only names can separate the two;
+ * - a JSON list of a user and patterns, for a token without a scope that allows only those keys.
+ *   Such a user shares one space with the backend, so only names can separate the two;
  * - "", for a token that allows all that has no scope.
  */
 import { matchesWildcard } from "#base/fits-pattern";
 
 /**
  * @param keys the patterns of the token, or undefined if it allows all keys
- * @param user a hash of the user, which counts as one more key, so that users with the same
- *   patterns stay apart
+ * @param user a hash of the end user, so that users with the same patterns stay apart
  */
 export function tenantWithoutScope(keys: readonly string[] | undefined, user = ""): string {
   // The empty pattern allows services without keys. All users have it, so it names nobody's key.
-  return keys === undefined ? "" : JSON.stringify([...new Set(keys), user].filter(Boolean).sort());
+  return keys === undefined ? "" : JSON.stringify([user, ...keys.filter(Boolean)]);
 }
 
 export function isTenantOfKeys(tenant: string | undefined): tenant is `[${string}` {
@@ -27,9 +26,14 @@ export function scopeOfTenant(tenant: string | undefined): string | undefined {
   return isTenantOfKeys(tenant) ? undefined : tenant || undefined;
 }
 
+/** Returns a name for the tenant that stays the same when an end user's keys change. */
+export function identityOfTenant(tenant: string): string {
+  return (isTenantOfKeys(tenant) && JSON.parse(tenant)[0]) || tenant;
+}
+
 /** Returns undefined if the tenant has all keys of its scope. */
 function keysOfTenant(tenant: string | undefined): readonly string[] | undefined {
-  return isTenantOfKeys(tenant) ? JSON.parse(tenant) : undefined;
+  return isTenantOfKeys(tenant) ? JSON.parse(tenant).slice(1) : undefined;
 }
 
 /** Whether a key within the tenant's scope belongs to it. */
@@ -40,14 +44,13 @@ export function isKeyOfTenant(tenant: string | undefined, key: string | undefine
 
 /** Handlers name streams after their key, so `report/users/ada/7` is Ada's too. */
 export function isStreamOfTenant(tenant: string | undefined, name: string): boolean {
-  const key = /^(?!users\/)[^/]+\/(users\/.*)/s.exec(name)?.[1];
-  return isKeyOfTenant(tenant, name) || isKeyOfTenant(tenant, key);
+  if (isKeyOfTenant(tenant, name)) return true;
+  return isKeyOfTenant(tenant, /^(?!users\/)[^/]+\/(users\/.*)/s.exec(name)?.[1]);
 }
 
-/** Whether a tenant is the owner, or has all of its keys, as a user who has gained one since. */
-export function coversTenant(tenant: string, owner: string): boolean {
-  if (tenant === owner) return true;
-  const keys = isTenantOfKeys(tenant) ? (keysOfTenant(owner) ?? []) : [];
+/** Whether a tenant has the scope and all keys of another. */
+export function coversTenant(tenant: string, other: string): boolean {
+  if (scopeOfTenant(tenant) !== scopeOfTenant(other)) return false;
   // A pattern is matched as a text. Only a wildcard matches its `*`, and covers all that it does.
-  return keys.length > 0 && keys.every((pattern) => isKeyOfTenant(tenant, pattern));
+  return (keysOfTenant(other) ?? ["*"]).every((pattern) => isKeyOfTenant(tenant, pattern));
 }

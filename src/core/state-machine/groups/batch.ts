@@ -22,6 +22,7 @@ import {
   UNREADABLE_COST,
   unpackEncryptedParts,
 } from "#core/model/index";
+import { isTenantOfKeys } from "#core/model/security/tenant";
 import { confiningTenantOf } from "#core/model/security/tenant-of-call";
 import { acceptRequest } from "../accept-request.ts";
 import type { InvocationEnding } from "../completion.ts";
@@ -52,7 +53,7 @@ export function batchFillOf(members: readonly GroupMember[], itemsMax: number): 
 
 /**
  * Splits calls, in order, into batches whose cost exceeds no rate or budget. A batch has the rights
- * of one tenant or of the backend, so it also ends where the caller changes between those.
+ * of one caller, so that of a user without a scope has no calls of others.
  */
 export function splitBatch(
   { state }: Turn,
@@ -73,8 +74,7 @@ export function splitBatch(
     sum = addUnits(sum, cost);
     const last = batches.at(-1);
     const fits = amounts.every(({ unit, count }) => unitCountOf(sum, unit) <= count);
-    const tenant = confiningTenantOf(member.call?.flow);
-    if (last !== undefined && fits && confiningTenantOf(last[0]?.call?.flow) === tenant) {
+    if (last !== undefined && fits && tenantOfKeys(last[0]) === tenantOfKeys(member)) {
       last.push(member);
     } else {
       batches.push([member]);
@@ -82,6 +82,11 @@ export function splitBatch(
     }
   }
   return batches;
+}
+
+function tenantOfKeys(member: GroupMember | undefined): string | undefined {
+  const tenant = confiningTenantOf(member?.call?.flow);
+  return isTenantOfKeys(tenant) ? tenant : undefined;
 }
 
 /** Starts one new invocation for a batch. All waiting calls then wait for its result. */
@@ -127,7 +132,7 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
   const priority = Math.min(...flows.map((flow) => flow.priority ?? PRIORITIES.usual));
   return {
     ...flows[0],
-    // A service may stop being shared before its batch runs, and a tenant's input then confines it.
+    // The input of a tenant's call confines the batch, also if a backend's call came first.
     tenant: flows.find(({ tenant }) => tenant !== undefined)?.tenant,
     cost: [...cost],
     priority: priority === PRIORITIES.usual ? undefined : priority,

@@ -4,7 +4,7 @@
  */
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
-import { tenantWithoutScope } from "#core/model/security/tenant";
+import { coversTenant, tenantWithoutScope } from "#core/model/security/tenant";
 import { formatAllows } from "#core/records/formats";
 import { journalWithInput } from "#core/state-machine/given-results";
 import type { PartitionState } from "#core/state-machine/index";
@@ -26,7 +26,8 @@ type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }
  * Returns the rerun's limit, cost, group and tenant, or undefined if it keeps those of the ended
  * invocation. A tenant that supplies an input or a step's result confines a backend's call too.
  *
- * @throws ServerError `INVALID_ARGUMENT` if a call with the new input would be refused
+ * @throws ServerError `INVALID_ARGUMENT` if a call with the new input would be refused, and
+ *   `ROLE_INSUFFICIENT` if the call is of a tenant outside the token
  */
 export function findRerunFlowControl(
   state: PartitionState,
@@ -38,7 +39,14 @@ export function findRerunFlowControl(
     return readRerunFlow(state, request, sources);
   const metadata = state.invocations.get(request.invocationId)?.metadata;
   if (metadata === undefined) return undefined;
-  const tenant = metadata.target.scope ?? tenantWithoutScope(request.tokenLimits?.keys);
+  const { scope } = metadata.target;
+  const ofToken = scope ?? tenantWithoutScope(request.tokenLimits?.keys);
+  const tenant = scope ?? (metadata.flow?.tenant || ofToken);
+  if (!coversTenant(ofToken, tenant)) {
+    const text =
+      "This call reaches more than your token, so you cannot give it an input or a result";
+    throw new ServerError("ROLE_INSUFFICIENT", text);
+  }
   const flow = readRerunFlow(state, { ...request, tenant }, sources);
   return { cost: [], ...(flow ?? metadata.flow), tenant };
 }

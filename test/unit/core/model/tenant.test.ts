@@ -27,7 +27,8 @@ test.each([
   [ofKeys("a"), ofKeys("a", "b"), false],
   [ofKeys("rooms/*"), ofKeys("rooms/1"), true],
   [ofKeys("rooms/1"), ofKeys("rooms/*"), false],
-  [ADA, ofKeys(""), false],
+  ["", ADA, true],
+  ["", "acme", false],
 ])("%s covers %s: %s", (tenant, owner, expected) => {
   expect(coversTenant(tenant, owner)).toBe(expected);
 });

@@ -69,9 +69,9 @@ test.each<[keyof typeof SENDERS, readonly (keyof typeof SENDERS)[]]>([
 const UNSCOPED = {
   client: {},
   "backend in ada's object": { invokedBy: from(undefined, "users/ada") },
-  "ada's handler": { invokedBy: from(undefined), flow: flowOf('["users/ada"]') },
-  "bob's handler": { invokedBy: from(undefined), flow: flowOf('["users/bob"]') },
-  "ada's retry": { flow: flowOf('["rooms/1","users/ada"]') },
+  "ada's handler": { invokedBy: from(undefined), flow: flowOf('["ada","users/ada"]') },
+  "bob's handler": { invokedBy: from(undefined), flow: flowOf('["bob","users/bob"]') },
+  "ada's retry": { flow: flowOf('["ada","rooms/1","users/ada"]') },
   "user of all keys": SENDERS["unscoped user"],
   "acme's ada": { invokedBy: from("acme", "users/ada"), flow: flowOf("acme") },
 } satisfies Record<string, Partial<InvocationRequest>>;
@@ -205,6 +205,37 @@ test("a kill reaches what a tenant's call has started since its service became s
   await kill(partition, OWNER);
 
   expect(await partition.status(CHARGE)).toBe("completed");
+});
+
+test.each([
+  [undefined, 0],
+  ["once", 1],
+])("Ada's cancellation of Bob's call in their room with the key %s", async (key, drops) => {
+  const partition = await TestPartition.open();
+  const bobs = { flow: flowOf('["bob","room"]'), invokedBy: from(undefined, "room") };
+  await partition.apply(invoke(CHARGE, { ...bobs, idempotencyKey: key }));
+  await partition.apply(invoke(OTHER));
+
+  const cancel = {
+    targetId: CHARGE,
+    signal: CANCEL_SIGNAL,
+    result: VOID,
+    tenant: '["ada","room"]',
+  };
+  const effects = await partition.attempt(OTHER, PIN, command({ kind: "send-signal", ...cancel }));
+
+  expect(dropped(effects)).toHaveLength(drops);
+});
+
+test.each([
+  ['["ada","room"]', true],
+  ['["ada","room","lost"]', false],
+  ['["bob","room"]', false],
+  ['["","room"]', false],
+])("Ada, who has gained a key, reaches a call of %s: %s", (owner, expected) => {
+  const call = request(CHARGE, { flow: flowOf(owner) });
+
+  expect(isReachableByTenant(call, '["ada","new","room"]')).toBe(expected);
 });
 
 test("the backend still signals a call that has refused it", async () => {

@@ -8,6 +8,7 @@ import { TestPartition } from "#fixtures/partition";
 import { END, invoke, local, output, target } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { buildRetentionAndFlow } from "#runtime/calls/build-call";
+import { withCallGroup } from "#runtime/calls/call-group";
 import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { findHandler } from "#runtime/calls/handler-cache";
 import { resolveScheduleCallee } from "#runtime/calls/scheduled-call";
@@ -125,9 +126,9 @@ test.each([
   ["Service/own", "sms", undefined, "@sms/slow"],
   ["Service/vendor", "beta", "acme", "refused"],
   ["Service/vendor", "", "acme", "refused"],
-  ["Service/vendor", '["users/ada"]', "acme", "refused"],
-  ["Service/vendor", '["users/ada"]', "sms", "sms"],
-  ["Service/model", '["users/ada"]', undefined, "model/_"],
+  ["Service/vendor", '["ada","users/ada"]', "acme", "refused"],
+  ["Service/vendor", '["ada","users/ada"]', "sms", "sms"],
+  ["Service/model", '["ada","users/ada"]', undefined, "model/_"],
   ["Service/forTenant", "", "acme", "refused"],
   ["Service/vendor", "beta", "initech", "refused"],
   ["Service/vendor", "beta", "beta", "beta"],
@@ -179,6 +180,22 @@ test.each([
   const callee = resolveScheduleCallee({ schema: await register(), format: 8 }, schedule, 1);
 
   expect(callee?.flow?.scopeLevel).toBe(level);
+});
+
+test("a user without a scope keeps her singleton with new keys, and shares an object's", () => {
+  const source = { flow: { group: { policy: { mode: "next" } } }, allowsWaits: () => true };
+  const groupOf = (tenant: string | undefined, more = {}) => {
+    const call = { target: target(), tenant, ...more };
+    return withCallGroup(stub({ flow: {} }), stub(source), stub(call)).flow.group?.id;
+  };
+  const ada = '["ada","room"]';
+  const inRoom = { target: { ...target(), key: "room" } };
+
+  expect(groupOf(ada)).toBe(groupOf('["ada","new","room"]'));
+  expect(new Set([ada, '["bob","room"]', undefined].map((each) => groupOf(each))).size).toBe(3);
+  expect(groupOf(ada, inRoom)).toBe(groupOf(undefined, inRoom));
+  // A singleton that she has started at the ingress before the upgrade may still run.
+  expect(groupOf(ada, { user: "ada" })).toBe(groupOf(undefined, { user: "ada" }));
 });
 
 test("a tenant's handler sends events", () => {
