@@ -210,7 +210,7 @@ async function follow({ client, login }: User, stream: string): Promise<readonly
   }
 }
 
-/** Names a tenant's stream to a service without a scope. Only that tenant's user may get it. */
+/** Names streams of a tenant and of the backend to a service without a scope. */
 export function snoop(visitor: User): Promise<void> {
   const { client, name } = visitor;
   const stream = `@${name}-owner/notes`;
@@ -222,6 +222,10 @@ export function snoop(visitor: User): Promise<void> {
     await client.json(`/stet.streams/${stream}`, { method: "PUT", body: ["secret"] });
     same(await isShownTo(`${name}-owner`), true);
     if (await isShownTo(`${name}-other`)) throw new Error("it has read another tenant's stream");
+    const { tenant: _, ...unscoped } = visitor;
+    const { login } = await logIn(unscoped);
+    const options = { body: { stream: "imports/7" }, idempotencyKey: name, ...login };
+    same((await client.send(pathOf(unscoped, "Shop/peek"), options)).status, 400);
   });
 }
 

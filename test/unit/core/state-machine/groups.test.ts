@@ -243,3 +243,18 @@ describe("which calls are one group", () => {
     expect(ids.map((id) => ids.indexOf(id))).toEqual([0, 1, 1]);
   });
 });
+
+test.each([
+  [['["ada"]', '["ada"]', '["bob"]', undefined], false, ["[0,1]", "[2]", "[3]"]],
+  [['["ada"]', '["ada"]', '["bob"]', undefined], true, ["[0,1,2,3]"]],
+  [["acme", undefined, "acme", undefined], false, ["[0,1,2,3]"]],
+])("calls of %j, if shared is %s, make the batches %j", async (tenants, isShared, batches) => {
+  const cluster = await GroupCluster.start();
+
+  for (const [at, tenant] of tenants.entries()) {
+    const flow = { cost: [], tenant, isShared };
+    await cluster.call(`call ${at}`, { batch: "max=4, max-wait=1s" }, `[${at}]`, { flow });
+  }
+
+  expect((await cluster.inputs()).toSorted()).toEqual(batches);
+});
