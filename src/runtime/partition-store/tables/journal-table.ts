@@ -410,6 +410,7 @@ export class JournalTable {
 
   collect(batch: WriteBatch): void {
     for (const [id, rows] of this.#deleted) {
+      this.#earlier.delete(id);
       const start = invocationKey(this.#prefix, id);
       if (rows.length > REMOVED_ONE_BY_ONE_MAX) batch.deleteRange(start, prefixEnd(start));
       else for (const first of rows) batch.delete(numberedInvocationKey(this.#prefix, id, first));

@@ -3,8 +3,17 @@
 import { expect, test } from "vitest";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import type { Command } from "#core/state-machine/index";
-import { START_MS, TestPartition } from "#fixtures/partition";
-import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition-commands";
+import { ROOMY, START_MS, TestPartition } from "#fixtures/partition";
+import {
+  command,
+  END,
+  invoke,
+  local,
+  NOT_KEPT,
+  output,
+  PIN,
+  workflowTarget,
+} from "#fixtures/partition-commands";
 import { createOf, streamCall, streamRequestOf } from "#fixtures/stream-commands";
 import { StreamPartition } from "#fixtures/stream-partition";
 
@@ -62,4 +71,18 @@ test("the reset of a stream's writer does not keep its packet", async () => {
   const kept = (await streams.head())?.writer?.reset;
   expect(kept).toEqual(reset);
   expect(kept?.buffer.byteLength).toBeLessThanOrEqual(2 * reset.length);
+});
+
+test("the entries of deleted journals leave the cache, and push no others out", async () => {
+  const partition = await TestPartition.open({ ...ROOMY, entries: 30_000 });
+  await partition.apply(invoke(ID));
+
+  for (let number = 0; number < 10; number++) {
+    const id = local(`ended-${number}`);
+    await partition.apply(invoke(id, { payload: new Uint8Array(10_000), retention: NOT_KEPT }));
+    await partition.flush();
+    await partition.attempt(id, output(), END);
+  }
+
+  expect(partition.store.journals.isLoaded(ID)).toBe(true);
 });
