@@ -190,3 +190,19 @@ test("an idle index keeps a third of its budget", async () => {
 
   expect(trim).toHaveBeenLastCalledWith(32 * MIB);
 });
+
+test("no table keeps anything of removed invocations after a checkpoint", async () => {
+  const connect = vi.spyOn(engine, "connect");
+  const index = await openIndex();
+  // Only the index's own connection sees its temporary tables.
+  const own: EngineConnection = await connect.mock.results[0]?.value;
+  await change(index, "new", MINUTE_START_MS);
+  await change(index, "removed", MINUTE_START_MS);
+
+  vi.advanceTimersByTime(30_000);
+  await index.refresh();
+
+  const filled = await own.read(`SELECT table_name FROM duckdb_tables()
+    WHERE database_name <> 'memory' AND estimated_size > 0`);
+  expect(filled.flat()).toEqual(["format"]);
+});

@@ -305,6 +305,8 @@ export class SqlIndexStore {
       if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
     await this.#connection.run(`CHECKPOINT ${SQL_INDEX_DATABASE}`);
+    // DuckDB never frees the deleted rows of a temporary table.
+    await this.#createGone();
     return positions;
   }
 
