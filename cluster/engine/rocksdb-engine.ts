@@ -6,6 +6,7 @@ import { isDiskFull, StoreFailure } from "#base/store-failure";
 import { BlobReclaimer, type CompactableSession } from "./blob-reclaimer.ts";
 import { withCompression, withDecompression } from "./compressing-engine.ts";
 import { type EngineStatistics, parseRocksDbStatistics } from "./engine-statistics.ts";
+import { boundInfoLogs } from "./info-log.ts";
 import {
   type KeyRange,
   type KeyValueEngine,
@@ -398,6 +399,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     super(session);
     this.directory = directory;
     this.#options = options;
+    boundInfoLogs(directory, this.#closing.signal);
     this.#reclaimer = new BlobReclaimer(session, directory, (error) => {
       options.onReclaimOutcome?.(error);
     });

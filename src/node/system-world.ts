@@ -30,7 +30,9 @@ export const systemWorld: NodeWorld = {
     spaceOf(path) {
       // A compaction may delete a file meanwhile.
       const sizeOf = (name: string) => statSync(join(path, name), { throwIfNoEntry: false })?.size;
-      const usedBytes = readdirSync(path).reduce((sum, name) => sum + (sizeOf(name) ?? 0), 0);
+      // RocksDB's text logs are not copied, and may be much longer than the space that they take.
+      const names = readdirSync(path).filter((name) => !name.startsWith("LOG"));
+      const usedBytes = names.reduce((sum, name) => sum + (sizeOf(name) ?? 0), 0);
       const { bavail, bsize, blocks } = statfsSync(path);
       // Some file systems do not report their free space.
       return { usedBytes, freeBytes: blocks > 0 ? bavail * bsize : Number.POSITIVE_INFINITY };
