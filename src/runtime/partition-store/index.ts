@@ -5,7 +5,7 @@
  * and flushes.
  */
 
-export { type CacheBudgets, createCacheBudgets } from "./cache/cache-budgets.ts";
+export { ageCacheBudgets, type CacheBudgets, createCacheBudgets } from "./cache/cache-budgets.ts";
 export { CacheBudget } from "./cache/generational-cache.ts";
 export {
   encodeImageBlock,

@@ -1,4 +1,5 @@
 import { assert } from "#base/assert";
+import type { ScheduledCall } from "#base/clock";
 import type { PartitionLog, StateMachine } from "#cluster";
 import { hasCode } from "#core/errors/index";
 import type { InvocationId, ScheduleProblem } from "#core/model/index";
@@ -18,6 +19,7 @@ import {
   wipePartition,
 } from "#runtime/partition-store/index";
 import { restoreImage } from "./backup/restore-image.ts";
+import { startCacheAging } from "./cache-aging.ts";
 import { type WaitingCaller, withDelayedAbandon } from "./caller.ts";
 import { InvocationChangeService } from "./changed-ids/change-service.ts";
 import { ClusterInvocationChanges } from "./changed-ids/cluster-changes.ts";
@@ -118,6 +120,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   readonly backlog: LogBacklog;
   readonly rules = new PartitionRuleCache();
   readonly scans: ScanBudget;
+  #cacheAging: ScheduledCall | undefined;
   #isClosed = false;
 
   constructor(options: PartitionHostOptions) {
@@ -259,6 +262,8 @@ export class PartitionHost implements PartitionClient, InspectorClient {
 
   /** Starts the background work for all partitions. */
   start(): void {
+    const { scheduler } = this.#options;
+    this.#cacheAging = startCacheAging(scheduler, this.#cacheBudgets, this.#processors);
     this.#compaction.start();
   }
 
@@ -469,6 +474,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
     this.#router.close();
     for (const processor of this.#processors.values()) processor.close();
     this.scans.close();
+    this.#cacheAging?.cancel();
     await this.#compaction.close();
     await this.#digester.close();
     await this.#retained.close();

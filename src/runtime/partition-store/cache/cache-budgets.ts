@@ -47,3 +47,8 @@ export function createCacheBudgets(
     journalPieceBytes,
   };
 }
+
+/** Ends each generation that has lasted since the previous call. Stores evict when they trim. */
+export function ageCacheBudgets({ journalPieceBytes: _, ...budgets }: CacheBudgets): void {
+  for (const budget of Object.values(budgets)) budget.age();
+}

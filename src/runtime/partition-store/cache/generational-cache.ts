@@ -5,6 +5,8 @@ export class CacheBudget {
   readonly #weightMax: number;
   #weight = 0;
   #generation = 0;
+  /** The generation after the last call of `age`. */
+  #agedGeneration = 0;
 
   /** @param weightMax the maximum weight of one generation; the caches hold two */
   constructor(weightMax: number) {
@@ -16,11 +18,19 @@ export class CacheBudget {
    * full.
    */
   turn(): number {
-    if (this.#weight >= this.#weightMax) {
-      this.#weight = 0;
-      this.#generation++;
-    }
+    if (this.#weight >= this.#weightMax) this.#startGeneration();
     return this.#generation;
+  }
+
+  /** Starts a new generation, unless one has filled up since the last call. */
+  age(): void {
+    if (this.#generation === this.#agedGeneration) this.#startGeneration();
+    this.#agedGeneration = this.#generation;
+  }
+
+  #startGeneration(): void {
+    this.#weight = 0;
+    this.#generation++;
   }
 
   /**

@@ -52,3 +52,14 @@ describe("a cache in two generations", () => {
     expect(cache.get("unused")).toBeUndefined();
   });
 });
+
+test("age does not shorten the generations of a busy cache", () => {
+  const budget = new CacheBudget(WEIGHT_MAX);
+  budget.add(WEIGHT_MAX, 0);
+  expect(budget.turn()).toBe(1);
+
+  budget.age();
+  expect(budget.turn()).toBe(1);
+  budget.age();
+  expect(budget.turn()).toBe(2);
+});
