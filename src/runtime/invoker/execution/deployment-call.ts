@@ -1,7 +1,6 @@
 import { revealHeaders, withDefaultHeaders } from "#base/secret";
 import { urlPath } from "#base/url-path";
 import {
-  type DeploymentId,
   type InvocationId,
   type InvocationTarget,
   type RefusedPermits,
@@ -53,15 +52,11 @@ export interface AttemptRequestInfo {
   readonly refusedPermits?: RefusedPermits | undefined;
 }
 
-/**
- * The most deployments whose paths and headers are cached. At this number, the cache is cleared.
- */
-const CACHED_DEPLOYMENTS_MAX = 1000;
-
 /** Builds the requests that start attempts. */
 export class AttemptRequestBuilder {
   readonly #options: RequestOptions;
-  readonly #cache = new Map<DeploymentId, CachedDeployment>();
+  /** An update of a deployment creates a new object, and so gets a new entry. */
+  readonly #cache = new WeakMap<ResolvedDeployment, CachedDeployment>();
 
   constructor(options: RequestOptions) {
     this.#options = options;
@@ -95,16 +90,14 @@ export class AttemptRequestBuilder {
   }
 
   #lookUp(deployment: ResolvedDeployment): CachedDeployment {
-    const cached = this.#cache.get(deployment.id);
-    // An update of a deployment creates a new object, so comparing identity detects it.
-    if (cached !== undefined && cached.deployment === deployment) return cached;
-    if (this.#cache.size >= CACHED_DEPLOYMENTS_MAX) this.#cache.clear();
+    const cached = this.#cache.get(deployment);
+    if (cached !== undefined) return cached;
     const fresh: CachedDeployment = {
       deployment,
       headers: new Map(),
       paths: new Map(),
     };
-    this.#cache.set(deployment.id, fresh);
+    this.#cache.set(deployment, fresh);
     return fresh;
   }
 

@@ -77,6 +77,7 @@ export class HpackEncoder {
     fields.writeValue(AUTHORITY, this.#authority);
     fields.writeValue(PATH, request.path);
     for (const [name, value] of request.staticHeaders ?? []) fields.writeField(name, value);
-    return Buffer.from(fields.bytes);
+    // A copy by `Buffer.from` would keep 64 KiB of Node's pool alive for as long as it is cached.
+    return Buffer.alloc(fields.bytes.length, fields.bytes);
   }
 }

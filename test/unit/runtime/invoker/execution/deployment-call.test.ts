@@ -1,3 +1,4 @@
+import { queryObjects } from "node:v8";
 import { expect, test } from "vitest";
 import { Secret } from "#base/secret";
 import {
@@ -45,4 +46,19 @@ test.each<[Some<AttemptRequestInfo>, string[]]>([
 
   const lines = [...staticHeaders, ...headers].map((header) => header.join(": "));
   expect(lines.filter((line) => line.startsWith("stet-"))).toEqual(expected);
+});
+
+test("the builder does not keep a deployment that the registry has dropped", () => {
+  class Dropped {}
+  const builder = new AttemptRequestBuilder({ clusterName: "c" });
+  const call = (base: object): void => {
+    const deployment = Object.assign(base, new FakeSchema().deployment(DEPLOYMENT));
+    builder.requestOf(stub({ version: 7, invocationId: ID, target: SERVICE, deployment }));
+  };
+
+  call(new Dropped());
+
+  expect(queryObjects(Dropped, { format: "count" })).toBe(0);
+  // This use keeps the builder alive during the count.
+  call({});
 });

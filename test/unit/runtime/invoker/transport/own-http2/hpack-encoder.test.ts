@@ -1,5 +1,5 @@
-import { describe, expect, test } from "vitest";
-import { InvalidHeadError } from "#http2/header-block-writer";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { HeaderBlockWriter, InvalidHeadError } from "#http2/header-block-writer";
 import { HpackDecoder } from "#http2/hpack-decoder";
 import { HpackEncoder } from "#runtime/invoker/transport/own-http2/hpack-encoder";
 import type { TransportRequest } from "#runtime/invoker/transport/transport";
@@ -73,4 +73,14 @@ describe("request heads", () => {
   ])("with %s are refused", (_name, request) => {
     expect(() => encode(newEncoder(), request)).toThrow(InvalidHeadError);
   });
+});
+
+test("a cached head keeps no larger buffer alive", () => {
+  const start = vi.spyOn(HeaderBlockWriter.prototype, "start");
+  onTestFinished(() => start.mockRestore());
+
+  encode(newEncoder(), {});
+
+  const [head] = start.mock.lastCall ?? [];
+  expect(head?.buffer.byteLength).toBeLessThan(100);
 });
