@@ -6,6 +6,7 @@ import { until } from "../harness.ts";
 import type { Bursts } from "./bursts.ts";
 import type { Client } from "./client.ts";
 import type { Diagnosis } from "./health.ts";
+import { removeDrained } from "./leftovers.ts";
 import { insist, namesOn, PARTITIONS, type Site, SPARED_AGE_MS } from "./site.ts";
 import { DEPLOYMENTS, NODE_HOSTS } from "./workers.ts";
 
@@ -93,6 +94,7 @@ export const EVENTS: readonly DayEvent[] = [
     async strike({ site }) {
       const before = site.workersOf(balanced);
       const names = (await site.deploy(balanced)).map(({ name }) => name);
+      const removed = site.cleansUp ? removeDrained(site) : [];
       const finish = async ({ earlier, later }: Calls): Promise<string[]> => {
         // The contracts stay on the first version until the evening.
         const unused = before.filter(({ options }) => options.version > 1);
@@ -107,6 +109,7 @@ export const EVENTS: readonly DayEvent[] = [
             .some(({ step, worker }) => step !== "mark" && names.includes(worker));
         const moved = earlier.filter((call) => ranOn(call, old) && hasMoved(call));
         return [
+          ...(await removed),
           ...moved.map((call) => `${call} has changed its deployment`),
           ...later.filter((call) => ranOn(call, old)).map((call) => `${call} ran on an old worker`),
         ];

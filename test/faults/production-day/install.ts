@@ -33,6 +33,8 @@ export interface Installation {
   readonly hasSchedules: boolean;
   /** False for a release in which a tenant's call can leave its tenant. */
   readonly confinesTenants: boolean;
+  /** False for a release that keeps the timers of ended calls, and has no `remove --drained`. */
+  readonly cleansUp: boolean;
   readonly probes: { readonly startup: Probe; readonly readiness: Probe };
 }
 
@@ -73,6 +75,9 @@ export function install(checkout: string, folder: string): Installation {
     confinesTenants:
       checkout === REPOSITORY ||
       readFileSync(join(checkout, "docs/errors.md")).includes("TENANT_MESSAGE_DROPPED"),
+    cleansUp:
+      checkout === REPOSITORY ||
+      readFileSync(join(checkout, "docs/errors.md")).includes("--drained"),
     hasServe: existsSync(join(checkout, "docs/workers.md")),
     probes: readProbes(checkout),
   };

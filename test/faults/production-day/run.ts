@@ -15,10 +15,11 @@ import { HALF_BROKEN } from "./half-broken.ts";
 import { HopelessTenant } from "./hopeless.ts";
 import { install, REPOSITORY } from "./install.ts";
 import { isolated } from "./isolate.ts";
+import { judgeComparison, judgeTimers, readSleeps } from "./leftovers.ts";
 import { Part } from "./play.ts";
 import { Report } from "./report.ts";
 import { judgeSchedules } from "./schedules.ts";
-import { Site } from "./site.ts";
+import { PARTITIONS, Site } from "./site.ts";
 import { STOPS } from "./stops.ts";
 import { draftContract, signContract } from "./users.ts";
 
@@ -146,8 +147,10 @@ async function playDay(site: Site, options: Options, report: Report): Promise<vo
     bursts.imports();
     hopeless?.open(client);
   });
+  const sleeps = site.cleansUp ? readSleeps(site) : undefined;
   if (!isShort) await morning.playBurst((bursts) => bursts.hugeDocument());
   report.add(await morning.end());
+  const timed = (await sleeps)?.sleeping;
   let rounds = 0;
   for (; rounds === 0 || (events.length > 0 && process.uptime() < minutes * 60); rounds++) {
     for (const event of events) {
@@ -158,10 +161,15 @@ async function playDay(site: Site, options: Options, report: Report): Promise<vo
   if (rounds >= MEMORY_ROUNDS_MIN) report.checkMemory();
   for (const stop of stops) report.add(await (await begin(stop.name)).playStop(stop));
   const evening = await begin("evening");
+  const compared = site.cleansUp && judgeComparison(site, report, seed % PARTITIONS);
   await evening.playBurst((bursts) => bursts.contracts(signContract, contracts));
   report.add(await evening.end());
   await hopeless?.judge(site, report);
-  if (site.hasSchedules) await judgeSchedules(site, report);
+  await Promise.all([
+    compared,
+    site.hasSchedules && judgeSchedules(site, report),
+    timed && judgeTimers(site, report, timed),
+  ]);
   // A call that only the watchdog has woken would have been stuck.
   for (const node of site.cluster.nodes) requireNoLostWakeUpIn(node.process.log);
 }

@@ -56,6 +56,10 @@ export class Site {
   tokens: Tokens | undefined;
   /** Undefined unless the site is breakable. */
   names: NameServer | undefined;
+  /** The id of a deployment that has been replaced before its first call. */
+  drainedId: string | undefined;
+  /** The id of the deployment on which the contracts wait all day. */
+  neededId: string | undefined;
   readonly #installation: Installation;
   #readiness: readonly Readiness[];
   #nextPort = 9100;
@@ -94,6 +98,7 @@ export class Site {
       site.tokens = await createTokens(site.cluster.nodes[0] as ClusterNode);
     }
     await Promise.all(Object.values(DEPLOYMENTS).map((each) => site.deploy(each)));
+    site.neededId = await insist(() => site.idOf(DEPLOYMENTS.balanced));
     return site;
   }
 
@@ -115,6 +120,10 @@ export class Site {
 
   get confinesTenants(): boolean {
     return this.isStet && this.#installation.confinesTenants;
+  }
+
+  get cleansUp(): boolean {
+    return this.isStet && this.#installation.cleansUp;
   }
 
   get sortsErrors(): boolean {
@@ -161,6 +170,10 @@ export class Site {
     this.workers = [...this.workers, ...workers];
     await Promise.all(workers.map((worker) => worker.start()));
     if (dialsIn) return workers;
+    if (deployment === DEPLOYMENTS.bystander && this.cleansUp) {
+      await this.#register(`http://${workers[0]?.address}/drained`);
+      this.drainedId = await insist(() => this.idOf(deployment));
+    }
     if (deployment.service === undefined) {
       const scheme = protocol === "grpc" ? "grpc" : "http";
       await this.#register(`${scheme}://${workers[0]?.address}`, protocol === "http1");

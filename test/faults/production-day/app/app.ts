@@ -11,6 +11,7 @@ import { prompts } from "./prompts.ts";
 import { askProvider, counted, usePool } from "./steps.ts";
 
 const { LEDGER, PREFIX, BIND_IP, PORT, SERVER, SHUTDOWN_SECONDS } = process.env;
+const YEAR = { days: 365 };
 const RETRY_DELAY = { seconds: 15 };
 const RETRY_DELAYS = { initialRetryInterval: RETRY_DELAY, maxRetryInterval: RETRY_DELAY };
 
@@ -129,7 +130,7 @@ const contract = restate.workflow({
   handlers: {
     run: async (context: restate.WorkflowContext, { call }: Input<object>) => {
       await step(context, call, "draft");
-      const signature = await context.promise<string>("signature");
+      const signature = await context.promise<string>("signature").get().orTimeout(YEAR);
       await step(context, call, "file");
       return signature;
     },
