@@ -35,7 +35,12 @@ import {
   createMetrics,
   systemClock,
 } from "#platform/telemetry/index";
-import { tuneBufferCollection, tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
+import {
+  hastenLateCollection,
+  tuneBufferCollection,
+  tuneV8,
+  withDefaultV8Flags,
+} from "#platform/v8-flags";
 import { REVISION, VERSION } from "#platform/version";
 import { AccessFolder } from "#security/ca/access-folder";
 import { parseJoinToken } from "#security/ca/join-token";
@@ -60,6 +65,7 @@ const CLUSTER_REQUEST_TIMEOUT_MS = 30_000;
  * is worth saving.
  */
 const COMPILED_AFTER_MS = 5_000;
+const LATE_COLLECTION_MS = 30_000;
 
 type ExitCode = 0 | 1;
 
@@ -191,6 +197,7 @@ function tuneReadyProcess(memoryScale: number): void {
     backgroundScheduler.after(delayAlignedToSecondMs(performance.now()), tuneBuffers);
   };
   tuneBuffers();
+  setInterval(hastenLateCollection, LATE_COLLECTION_MS).unref();
 }
 
 /** Adds the ways in which a server starts again. `stet dev` has children, and so has none. */

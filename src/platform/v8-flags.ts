@@ -49,6 +49,29 @@ function countBuffersInHeap(isCounted: boolean): void {
   setFlagsFromString(`--${isCounted ? "" : "no-"}${BUFFERS_IN_HEAP}`);
 }
 
+/** V8 starts a full collection when the heap has used this percentage of its room to grow. */
+const EARLY_TRIGGER = "--incremental-marking-soft-trigger=10";
+const USUAL_TRIGGER = "--incremental-marking-soft-trigger=0";
+let hasCollected = true;
+/** Only a full collection runs this callback. */
+const collections = new FinalizationRegistry<undefined>(() => {
+  hasCollected = true;
+  setFlagsFromString(USUAL_TRIGGER);
+});
+
+/**
+ * Brings the next full collection forward if there was none since the last call.
+ *
+ * Under a light load, the heap takes a quarter of an hour to double, and the C allocator never
+ * returns what its dead buffers took. A busy node collects often anyway, and an idle one has too
+ * little garbage, so neither is affected.
+ */
+export function hastenLateCollection(): void {
+  if (hasCollected) collections.register({}, undefined);
+  else setFlagsFromString(EARLY_TRIGGER);
+  hasCollected = false;
+}
+
 /** Sets the tuned flags. Call this once the process has loaded the code that it needs. */
 export function tuneV8(): void {
   for (const [, tuned] of FLAGS) setFlagsFromString(tuned);
@@ -60,6 +83,7 @@ export function tuneV8(): void {
 export function withDefaultV8Flags(act: () => void): void {
   const wereCounted = areBuffersInHeap;
   countBuffersInHeap(false);
+  setFlagsFromString(USUAL_TRIGGER);
   for (const [usual] of FLAGS) setFlagsFromString(usual);
   try {
     act();

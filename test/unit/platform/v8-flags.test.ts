@@ -11,7 +11,7 @@ const FOLDER = join(import.meta.dirname, "..", "..", "..", "src");
 function tagsOf(code: string, flags: readonly string[] = []): string[] {
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { tuneBufferCollection, tuneV8, withDefaultV8Flags }
+    import { hastenLateCollection, tuneBufferCollection, tuneV8, withDefaultV8Flags }
       from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
     const tell = () => console.log(String(cachedDataVersionTag()));
     ${code}`;
@@ -45,6 +45,21 @@ test("buffers may double between collections only while they take little of the 
 
   expect(lenient).not.toBe(strict);
   expect(later).toEqual([usual, lenient, strict]);
+});
+
+test("a late collection comes early, and the one after it as usual", () => {
+  const program = `
+    tuneV8(); tell(); hastenLateCollection(); tell();
+    const usual = cachedDataVersionTag();
+    hastenLateCollection(); tell(); gc();
+    for (let turn = 0; turn < 1000 && cachedDataVersionTag() !== usual; turn++)
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    hastenLateCollection(); tell()`;
+
+  const [usual, first, late, afterCollection] = tagsOf(program, ["--expose-gc"]);
+
+  expect(late).not.toBe(usual);
+  expect([first, afterCollection]).toEqual([usual, usual]);
 });
 
 test("the flags of the launcher leave Node the compiled code of its own modules", () => {
