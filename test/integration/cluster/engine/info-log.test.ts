@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openRocksDbEngine, WriteBatch } from "#engine";
+import { eventually } from "#fixtures/eventually";
 
 test("a store empties its large text log, and keeps that of one earlier start", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
@@ -22,7 +23,7 @@ test("a store empties its large text log, and keeps that of one earlier start", 
 
   vi.advanceTimersByTime(60_000);
 
-  await vi.waitFor(() => expect(listEarlier()).toEqual([last]), 10_000);
+  await eventually(() => expect(listEarlier()).toEqual([last]));
   const batch = new WriteBatch();
   batch.put(Uint8Array.of(1), Uint8Array.of(1));
   await engine.write(batch);
