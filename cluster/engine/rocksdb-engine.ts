@@ -67,7 +67,6 @@ const READ_AHEAD_ROWS_MAX = 1024;
  * The most bytes that an iteration of a snapshot holds in memory, unless a single row is larger.
  */
 const PIECE_BYTES_MAX = 32 * 1024 * 1024;
-const PIECE_ROWS_MAX = 4_096;
 /** Rows per native read in a snapshot that may contain large values. */
 const FEW_ROWS_MAX = 8;
 /**
@@ -313,16 +312,15 @@ export class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
       yield* this.#iterateFew(range);
       return;
     }
-    if (!isPlain || isEmptyRange(range) || (await this.#isSmall(range))) {
+    if (!isPlain || isEmptyRange(range)) {
       yield* super.iterate(range, options);
       return;
     }
-    const limit = PIECE_ROWS_MAX + 1;
-    for (let start: Uint8Array | undefined = range.start; start !== undefined; ) {
-      const rows = await this.scan({ start, end: range.end }, { limit, keysOnly: true });
-      const keys = rows.map(({ key }) => key);
-      start = keys[PIECE_ROWS_MAX];
-      yield* this.#iteratePieces(start === undefined ? [...keys, range.end] : keys);
+    const pieces = [range];
+    for (let piece = pieces.pop(); piece !== undefined; piece = pieces.pop()) {
+      const halves = (await this.#isSmall(piece)) ? undefined : await this.#halve(piece);
+      if (halves === undefined) yield* super.iterate(piece);
+      else pieces.push(...halves.reverse());
     }
   }
 
@@ -339,26 +337,27 @@ export class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
       yield* rows;
       const last = rows.at(-1);
       if (last === undefined) return;
-      // Continue at the smallest key after the last row.
-      next = new Uint8Array(last.key.length + 1);
-      next.set(last.key);
+      next = keyAfter(last.key);
       capacity = rows.length <= FEW_ROWS_MAX ? 1 : FEW_ROWS_MAX;
     }
   }
 
   /**
-   * Yields the rows from the first key of `bounds` up to, but excluding, its last key. `bounds`
-   * lists every key in that range. The range is halved until each half is small enough to read in
-   * one scan.
+   * Splits a range midway between its first and its last key, so that both halves have rows.
+   * Returns undefined if it has fewer than two.
    */
-  async *#iteratePieces(bounds: readonly Uint8Array[]): AsyncGenerator<KeyValueRow> {
-    const limit = bounds.length - 1;
-    const [start, end] = [bounds[0], bounds[limit]] as [Uint8Array, Uint8Array];
-    if (limit > 1 && !(await this.#isSmall({ start, end }))) {
-      const middle = limit >> 1;
-      yield* this.#iteratePieces(bounds.slice(0, middle + 1));
-      yield* this.#iteratePieces(bounds.slice(middle));
-    } else if (limit > 0) yield* await this.scan({ start, end }, { limit });
+  async #halve(range: KeyRange): Promise<KeyRange[] | undefined> {
+    const outermost = async (reverse: boolean) =>
+      (await this.scan(range, { limit: 1, keysOnly: true, reverse }))[0]?.key ?? EMPTY;
+    const [first, last] = [await outermost(false), await outermost(true)];
+    const at = last.findIndex((byte, index) => byte !== first[index]);
+    if (at < 0) return undefined;
+    const middle = Uint8Array.from(last.subarray(0, at + 1));
+    middle[at] = Math.ceil(((first[at] ?? 0) + (last[at] as number)) / 2);
+    return [
+      { start: first, end: middle },
+      { start: middle, end: keyAfter(last) },
+    ];
   }
 
   async #isSmall({ start, end }: KeyRange): Promise<boolean> {
@@ -562,6 +561,13 @@ function nativeRange(
     values: options.keysOnly !== true,
     capacity,
   };
+}
+
+/** Returns the smallest key that is greater than this one. */
+function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
 }
 
 function isEmptyRange({ start, end }: KeyRange): boolean {

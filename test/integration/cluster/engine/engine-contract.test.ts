@@ -19,6 +19,9 @@ import { RocksDbSnapshot } from "../../../../cluster/engine/rocksdb-engine.ts";
 const RocksDb = createRequire(import.meta.url)("rocksdb-native") as new (
   path: string,
 ) => { get(key: Uint8Array): Promise<unknown>; close(): Promise<void> };
+const NativeIterator = createRequire(import.meta.url)(
+  "../../../../node_modules/rocksdb-native/lib/iterator.js",
+) as new () => unknown;
 
 const EVERYTHING: KeyRange = { start: bytes(""), end: bytes("") };
 
@@ -242,4 +245,30 @@ test("a walk through large rows holds few of them at a time, and misses none", a
   expect(walked).toEqual(names);
   expect(reads.filter((read) => read > valueBytes)).not.toEqual([]);
   expect(Math.max(...reads)).toBeLessThan(9 * valueBytes);
+});
+
+test("a walk through a large range reads each row once, and few beyond its caller", async () => {
+  const engine = await openRocksDbEngine(directory);
+  const names = ["k", "k\0", ...Array.from({ length: 3_000 }, (_, i) => `k${i}`)].sort();
+  await put(engine, Object.fromEntries(names.map((name) => [name, "v"])));
+  // Each row counts as 100 kB, and the first two as more than a piece may hold.
+  const size = vi.spyOn(RocksDb.prototype, "approximateSize").mockImplementation((...bounds) => {
+    const [start = "", end = ""] = (bounds as Uint8Array[]).map(text);
+    return start < "k0" ? 1e9 : 1e5 * names.filter((name) => name >= start && name < end).length;
+  });
+  const read = vi.spyOn(NativeIterator.prototype, "_decodeKey");
+  const snapshot = engine.snapshot();
+  const seen: string[] = [];
+  let aheadMax = 0;
+
+  for await (const { key } of snapshot.iterate(EVERYTHING)) {
+    aheadMax = Math.max(aheadMax, read.mock.calls.length - seen.push(`${text(key)}`));
+  }
+
+  await snapshot.release();
+  await engine.close();
+  for (const spy of [size, read]) spy.mockRestore();
+  expect(seen).toEqual(names);
+  expect(aheadMax).toBeGreaterThan(0);
+  expect(aheadMax).toBeLessThan(400);
 });
