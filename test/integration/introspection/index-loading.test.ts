@@ -75,16 +75,45 @@ test.each([1, 50, 5_000])(
 
     await insertInCreationOrder(
       connection,
-      { table: "sorted", rows: "FROM mixed" },
+      { from: "mixed", into: "sorted" },
       { bytesMax: MIB, trim },
     );
 
     const read = async (from: string) =>
       (await connection.read(`SELECT epoch_us(created_at) FROM ${from}`)).join();
     expect(await read("sorted")).toBe(await read("mixed ORDER BY 1"));
-    expect(trim).toHaveBeenCalledTimes(times === 1 ? 2 : 5);
+    // Each of two ranges is copied in two parts, and then sorted in three pieces.
+    expect(trim).toHaveBeenCalledTimes(times === 1 ? 6 : 10);
   },
 );
+
+test("a sort caches no more of a large table than its budget", async () => {
+  const [, path = ""] = sqlIndexPaths(folder);
+  onTestFinished(async () => {
+    await engine.drop("large");
+    rmSync(path);
+  });
+  await connection.run(`
+    ATTACH '${path}' AS large (BLOCK_SIZE 16384, ROW_GROUP_SIZE 2048);
+    CREATE TABLE large.mixed (created_at TIMESTAMPTZ, id VARCHAR USING COMPRESSION uncompressed);
+    INSERT INTO large.mixed
+      SELECT make_timestamptz(range * 7919 % 32000), repeat(md5(range::VARCHAR), 4) FROM range(32000);
+    CREATE TABLE large.sorted AS FROM large.mixed LIMIT 0;
+    CHECKPOINT large`);
+  const cached: number[] = [];
+  const trim = async () => {
+    const sql = "SELECT memory_usage_bytes FROM duckdb_memory() WHERE tag = 'BASE_TABLE'";
+    cached.push(Number((await connection.read(sql))[0]?.[0]));
+    await engine.trim(1);
+  };
+  await engine.trim(1);
+
+  const tables = { from: "large.mixed", into: "large.sorted" };
+  await insertInCreationOrder(connection, tables, { bytesMax: 3 * MIB, trim });
+
+  expect(Math.max(...cached)).toBeGreaterThan(MIB);
+  expect(Math.max(...cached)).toBeLessThan(3 * MIB);
+});
 
 /** Opens an empty index of one partition, 50 s after the start of a minute. */
 async function openIndex(): Promise<SqlIndex> {

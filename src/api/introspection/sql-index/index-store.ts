@@ -253,6 +253,11 @@ export class SqlIndexStore {
   ): Promise<void> {
     const read = partitionIds.join(", ");
     const replaced = partitionIds.filter((id) => !keptIds.has(id)).join(", ") || "NULL";
+    const found = `${SQL_INDEX_DATABASE}.found`;
+    await this.#connection.run(
+      `DELETE FROM ${found} WHERE row_key IN (SELECT row_key FROM ${SQL_INDEX_DATABASE}.touched)`,
+    );
+    await this.#connection.run(`INSERT INTO ${found} FROM ${SQL_INDEX_DATABASE}.recent`);
     await this.#transact(async () => {
       await this.payloads.removeUpTo(
         this.#beforeReading ?? 0,
@@ -272,10 +277,7 @@ export class SqlIndexStore {
       }
       await this.#connection.run(`DELETE FROM ${STATES} WHERE id IN (${read})`);
       await this.#noteStates(states);
-      const rows = `FROM ${SQL_INDEX_DATABASE}.found
-        ANTI JOIN ${SQL_INDEX_DATABASE}.touched USING (row_key)
-        UNION ALL FROM ${SQL_INDEX_DATABASE}.recent`;
-      await insertInCreationOrder(this.#connection, { table: SQL_INDEX_TABLE, rows }, memory);
+      await insertInCreationOrder(this.#connection, { from: found, into: SQL_INDEX_TABLE }, memory);
     });
     this.#beforeReading = undefined;
     this.payloads.publish(Symbol());

@@ -3,53 +3,87 @@ import type { EngineConnection } from "../engine/engine-connection.ts";
 /** The memory budget of a sort. */
 export interface SortMemoryBudget {
   readonly bytesMax: number;
-  /** Frees whatever the engine has cached beyond the budget. */
+  /** Frees what the engine has cached. */
   trim(): Promise<void>;
 }
 
+/** Both tables have the same columns. */
+interface SortedTables {
+  readonly from: string;
+  readonly into: string;
+}
+
 /** The memory that one invocation takes while the engine sorts it. */
-const ROW_BYTES = 1_000;
+const SORTED_ROW_BYTES = 1_000;
+/** The memory that one invocation takes once a statement has read it from the file. */
+const CACHED_ROW_BYTES = 300;
 /**
- * The most time ranges into which a sort is split. Each range scans all rows again, so a very large
+ * The most time ranges into which rows are split. Each range scans all rows again, so a very large
  * index gets larger ranges instead of more.
  */
-const PIECES_MAX = 12;
+const RANGES_MAX = 32;
 
 /**
  * Inserts invocations in the order of their creation. One sort of all would take the whole memory
  * of the engine, so it sorts one range of time after the other.
  *
- * @param rows a statement that selects all columns of the table
+ * The engine also caches all that a statement reads, and each range has rows all over the table. So
+ * no statement reads a large table whole: several copy a range to a table of its own, which is then
+ * sorted. The rows of `from` must be committed, since they are read by their `rowid`.
  */
 export async function insertInCreationOrder(
   connection: EngineConnection,
-  { table, rows }: { readonly table: string; readonly rows: string },
+  { from, into }: SortedTables,
   memory: SortMemoryBudget,
 ): Promise<void> {
-  const cuts = await findCuts(connection, rows, memory.bytesMax);
-  for (let piece = 0; piece <= cuts.length; piece++) {
-    if (cuts.length > 0) await memory.trim();
-    const from = piece === 0 ? "true" : `created_at >= ${cuts[piece - 1]}`;
-    const until = piece === cuts.length ? "true" : `created_at < ${cuts[piece]}`;
-    await connection.run(
-      `INSERT INTO ${table} FROM (${rows}) WHERE ${from} AND ${until} ORDER BY created_at`,
-    );
+  const rowsMax = Math.ceil(memory.bytesMax / CACHED_ROW_BYTES);
+  const ranges = await findRanges(connection, from, rowsMax);
+  if (ranges.length === 1) return sortInRanges(connection, { from, into }, memory);
+  const [[lastRow] = []] = await connection.read(`SELECT max(rowid) FROM ${from}`);
+  const copy = `${from}_range`;
+  for (const range of ranges) {
+    await connection.run(`CREATE TABLE ${copy} AS FROM ${from} LIMIT 0`);
+    for (let row = 0; row <= Number(lastRow); row += rowsMax) {
+      await memory.trim();
+      await connection.run(
+        `INSERT INTO ${copy} FROM ${from}
+         WHERE rowid >= ${row} AND rowid < ${row + rowsMax} AND ${range}`,
+      );
+    }
+    await sortInRanges(connection, { from: copy, into }, memory);
+    await connection.run(`DROP TABLE ${copy}`);
   }
 }
 
-/** Returns ascending times, as SQL, that cut the rows into pieces of about equal size. */
-async function findCuts(
+async function sortInRanges(
   connection: EngineConnection,
-  rows: string,
-  bytesMax: number,
+  { from, into }: SortedTables,
+  memory: SortMemoryBudget,
+): Promise<void> {
+  const ranges = await findRanges(connection, from, memory.bytesMax / SORTED_ROW_BYTES);
+  for (const range of ranges) {
+    if (ranges.length > 1) await memory.trim();
+    await connection.run(`INSERT INTO ${into} FROM ${from} WHERE ${range} ORDER BY created_at`);
+  }
+}
+
+/** Returns conditions for ascending ranges of time, which hold about equally many rows. */
+async function findRanges(
+  connection: EngineConnection,
+  table: string,
+  rowsMax: number,
 ): Promise<readonly string[]> {
-  const [[count] = []] = await connection.read(`SELECT count(*) FROM (${rows})`);
-  const pieces = Math.min(PIECES_MAX, Math.ceil((Number(count) * ROW_BYTES) / bytesMax));
-  if (pieces <= 1) return [];
-  const shares = Array.from({ length: pieces - 1 }, (_, index) => (index + 1) / pieces);
-  const cuts = await connection.read(
+  const [[count] = []] = await connection.read(`SELECT count(*) FROM ${table}`);
+  const rangeCount = Math.min(RANGES_MAX, Math.ceil(Number(count) / rowsMax));
+  if (rangeCount <= 1) return ["true"];
+  const shares = Array.from({ length: rangeCount - 1 }, (_, index) => (index + 1) / rangeCount);
+  const rows = await connection.read(
     `SELECT DISTINCT unnest(reservoir_quantile(epoch_us(created_at), [${shares.join()}]))
-     FROM (${rows}) ORDER BY 1`,
+     FROM ${table} ORDER BY 1`,
   );
-  return cuts.map(([micros]) => `make_timestamptz(${micros})`);
+  const cuts = rows.map(([micros]) => `make_timestamptz(${micros})`);
+  return [undefined, ...cuts].map((cut, index) => {
+    const start = cut === undefined ? "true" : `created_at >= ${cut}`;
+    return index === cuts.length ? start : `${start} AND created_at < ${cuts[index]}`;
+  });
 }

@@ -392,7 +392,7 @@ export class SqlIndex {
     }
     await this.#mergeWhileReading(store, result);
     this.#saved = NO_STATES;
-    const memory = { bytesMax: this.#options.bytesMax, trim: () => this.#trim() };
+    const memory = { bytesMax: this.#options.bytesMax, trim: () => this.#trim(WRITTEN_SHARE) };
     await store.endReading([...partitionIds], result, memory);
     for (const partitionId of partitionIds) this.#complete.add(partitionId);
     await this.#checkpoint(store);
