@@ -72,8 +72,11 @@ export async function spreadLeaders(cluster: TestCluster): Promise<void> {
 }
 
 /** Has the replicas of all partitions compared, as an operator would. */
-export function verifyReplicas(cluster: TestCluster): Promise<readonly VerifiedPartition[]> {
-  return ask(cluster, (client) => verifyPartitions(client, []), VERIFY_TIMEOUT_MS);
+export function verifyReplicas(
+  cluster: TestCluster,
+  timeoutMs = VERIFY_TIMEOUT_MS,
+): Promise<readonly VerifiedPartition[]> {
+  return ask(cluster, (client) => verifyPartitions(client, []), timeoutMs);
 }
 
 /** Says that an upgrade is over. Returns the format in which the nodes write from then on. */

@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import { readStatus } from "../failover/leaders.ts";
 import { until } from "../harness.ts";
+import { cloneStore } from "./clone-store.ts";
 import { type CopyCounts, copyRows, type KeyedCopy } from "./copy-rows.ts";
 import { forEachNumber, orderOf, type Settings, type Site } from "./site.ts";
 
@@ -49,7 +50,9 @@ export async function age(
   await truncateLogs(site);
   await site.cluster.stop();
   const databases = site.cluster.nodes.map(({ process }) => join(process.dataFolder, "db"));
-  const keyed = await copyRows(databases, sizes, onProgress);
+  const [first, ...others] = databases as [string, ...string[]];
+  const keyed = await copyRows(first, sizes, onProgress);
+  for (const other of others) await cloneStore(first, other);
   await site.startNodes();
   onProgress(`creating ${sizes.schedules} schedules`);
   await createSchedules(site, sizes.schedules);

@@ -1,6 +1,6 @@
 /**
- * Ages the stores of stopped nodes. It reads the rows that real calls have left in one store, and
- * writes the same copies of them to all, under new ids, keys, scopes and times.
+ * Ages the store of a stopped node. It reads the rows that real calls have left, and writes copies
+ * of them under new ids, keys, scopes and times.
  */
 import { hash } from "node:crypto";
 import { decode, encode } from "#base/wire-codec";
@@ -38,7 +38,8 @@ import {
   statusInRow,
 } from "#runtime/partition-store/rows/ended-rows";
 import { readTimerKey, timerKey } from "#runtime/partition-store/rows/timer-keys";
-import { PARTITION_COUNT } from "./site.ts";
+import { until } from "../harness.ts";
+import { LONG, PARTITION_COUNT } from "./site.ts";
 
 export interface CopyCounts {
   readonly invocations: number;
@@ -71,6 +72,7 @@ type ObjectTemplate = { table: number; rest: Uint8Array; value: Uint8Array }[];
 const SPAN_MS = 7 * 24 * 3_600_000;
 const BATCH_ROWS = 10_000;
 const KEYED_COPIES = 50;
+const COMPACTIONS = ["rocksdb.compaction-pending", "rocksdb.num-running-compactions"];
 
 /** Returns the scope and key of a copied object. */
 export function objectOf(number: number, { objects, tenants }: CopyCounts) {
@@ -80,17 +82,17 @@ export function objectOf(number: number, { objects, tenants }: CopyCounts) {
 
 /** Returns some of the copies, from all over the range. */
 export async function copyRows(
-  databases: readonly string[],
+  database: string,
   counts: CopyCounts,
   onProgress: (line: string) => void,
 ): Promise<readonly KeyedCopy[]> {
-  const engines = await Promise.all(databases.map((folder) => openRocksDbEngine(folder)));
-  const invocations = await readInvocations(engines[0] as KeyValueEngine);
-  const objects = await readObjects(engines[0] as KeyValueEngine);
+  const engine = await openRocksDbEngine(database);
+  const invocations = await readInvocations(engine);
+  const objects = await readObjects(engine);
   if (invocations.length === 0 || objects.length === 0) throw new Error("No rows to copy");
   const keyed: KeyedCopy[] = [];
   const total = counts.objects + counts.invocations;
-  let [batch, written] = [new WriteBatch(), Promise.resolve<unknown>(undefined)];
+  let [batch, written] = [new WriteBatch(), Promise.resolve()];
   const put: Put = (key, value) => void batch.put(key, value);
   for (let done = 1; done <= total; done++) {
     const number = done - 1 - counts.objects;
@@ -106,15 +108,17 @@ export async function copyRows(
     if (done % Math.ceil(total / 10) === 0) onProgress(`copied ${done} of ${total}`);
     if (batch.count < BATCH_ROWS && done < total) continue;
     await written;
-    const full = batch;
-    written = Promise.all(engines.map((engine) => engine.write(full)));
+    written = engine.write(batch);
     batch = new WriteBatch();
   }
   await written;
-  for (const engine of engines) {
-    await engine.flush();
-    await engine.close();
-  }
+  await engine.flush();
+  onProgress("waiting for the store's compactions");
+  await until(async () => {
+    const { properties } = await engine.statistics(COMPACTIONS);
+    return properties.values().some((count) => count > 0) && "the store compacts";
+  }, LONG);
+  await engine.close();
   return keyed;
 }
 

@@ -12,8 +12,8 @@ import { SEEDS, type Sizes } from "./aging.ts";
 import { callDuring, type Felt, nextCall } from "./callers.ts";
 import type { KeyedCopy } from "./copy-rows.ts";
 import type { Figures } from "./figures.ts";
-import { findUnequalReplicas } from "./proofs.ts";
-import { MIB, NODE_COUNT, PARTITION_COUNT, requestJson, type Site } from "./site.ts";
+import { countBySql, findUnequalReplicas } from "./proofs.ts";
+import { LONG, MIB, NODE_COUNT, PARTITION_COUNT, requestJson, type Site } from "./site.ts";
 
 export interface Subject {
   readonly site: Site;
@@ -25,9 +25,8 @@ export interface Subject {
   check(name: string, problems: readonly string[]): void;
 }
 
-/** Work that grows with the store counts as hanging after an hour. */
-const LONG = { timeoutMs: 3_600_000 };
 const FIRST_PAGE = ["stet/summary", "stet/cluster", "stet/outlook", "services"];
+const RETAINED = "SELECT count(*) AS count FROM sys_invocation WHERE status = 'completed'";
 /** Callers go on for this long after the new leaders are known. */
 const AFTER_FAILOVER_MS = 3_000;
 
@@ -75,23 +74,18 @@ export async function killAndStart(subject: Subject): Promise<Figures> {
 /** Sends the requests of the console's first page and list to a node that has no index yet. */
 export async function openConsole({ site, sizes, copies }: Subject): Promise<Figures> {
   const { pid, dataFolder } = assertPresent(site.cluster.nodes[0], "a node runs").process;
-  const list = (show: string) =>
-    site.admin<InvocationList>("GET", `/stet/invocations?show=${show}&about=true&limit=200`);
   const newest = (await site.call(nextCall(sizes))).invocationId;
   const unfinishedCount = copies.length === 0 ? 0 : SEEDS.unfinished;
   const [seconds, startCpuMs] = [startStopwatch(), site.cpuMs];
   await Promise.all(FIRST_PAGE.map((path) => site.admin("GET", `/${path}`)));
   const firstPage = seconds();
   await until(async () => {
-    const [all, unfinished] = await Promise.all([list(""), list("handler:wait")]);
+    const [all, unfinished] = await Promise.all([list(site), list(site, "handler:wait")]);
     if (!all.invocations.some(({ id }) => id === newest)) return "the newest call is missing";
     return unfinished.invocations.length < unfinishedCount && "unfinished calls are missing";
   }, LONG);
   const firstList = seconds();
-  await until(async () => (await list("")).indexing !== null && "the index is incomplete", {
-    ...LONG,
-    pauseMs: 2_000,
-  });
+  await waitForIndex(site);
   return {
     firstPage,
     firstList,
@@ -101,11 +95,22 @@ export async function openConsole({ site, sizes, copies }: Subject): Promise<Fig
   };
 }
 
+function list(site: Site, show = ""): Promise<InvocationList> {
+  return site.admin("GET", `/stet/invocations?show=${show}&about=true&limit=200`);
+}
+
+function waitForIndex(site: Site): Promise<void> {
+  const findProblem = async () => (await list(site)).indexing !== null && "the index is incomplete";
+  return until(findProblem, { ...LONG, pauseMs: 2_000 });
+}
+
 export async function backUpAndRestore(subject: Subject): Promise<Figures> {
   const { site } = subject;
   const admin = site.adminUrl();
+  // At the default pace, the nodes' own count of so many invocations takes most of an hour.
+  await waitForIndex(site);
+  const retained = await countBySql(admin, RETAINED);
   const [seconds, startCpuMs] = [startStopwatch(), site.cpuMs];
-  const retained = await countRetained(site.cluster.nodes.map(({ process }) => process));
   const felt = await withCallers(subject, "a backup", async () => {
     await askBackups(admin, "create");
     await until(async () => {
@@ -126,7 +131,11 @@ export async function backUpAndRestore(subject: Subject): Promise<Figures> {
 async function restore({ bucket, copies, check }: Subject, retained: number): Promise<Figures> {
   const seconds = startStopwatch();
   const node = await NodeProcess.start({
-    settings: { WORKER__SNAPSHOTS__RESTORE: "paused", WORKER__SNAPSHOTS__RESTORE_FROM: bucket },
+    settings: {
+      WORKER__SNAPSHOTS__RESTORE: "paused",
+      WORKER__SNAPSHOTS__RESTORE_FROM: bucket,
+      WORKER__BACKGROUND_SCAN_RATE: "1GiB",
+    },
     startsUnready: true,
   });
   try {
@@ -135,7 +144,7 @@ async function restore({ bucket, copies, check }: Subject, retained: number): Pr
       return !node.log.includes("Node is ready") && "the restore runs";
     }, LONG);
     const figures = { restore: seconds(), restoreCpu: cpuMs(node.pid) / 1_000 };
-    const restored = await countRetained([node]);
+    const restored = await countRetained(node);
     const problems = restored >= retained ? [] : [`${restored} of ${retained} invocations`];
     for (const { id } of copies) {
       await requestJson("GET", `${node.admin}/stet/invocations/${id}`).catch((error) => {
@@ -150,11 +159,10 @@ async function restore({ bucket, copies, check }: Subject, retained: number): Pr
 }
 
 /** Sums up a metric that has a series for each partition, once its leader has counted. */
-async function countRetained(nodes: readonly NodeProcess[]): Promise<number> {
+async function countRetained({ node }: NodeProcess): Promise<number> {
   let counts: number[] = [];
   await until(async () => {
-    const texts = nodes.map(async ({ node }) => (await fetch(`${node}/metrics`)).text());
-    const text = (await Promise.all(texts)).join("");
+    const text = await (await fetch(`${node}/metrics`)).text();
     const lines = text.matchAll(/^stet_retained_invocations\S* (\d+)/gm);
     counts = [...lines].map(([, count]) => Number(count));
     return counts.length !== PARTITION_COUNT && `${counts.length} partitions have counted`;

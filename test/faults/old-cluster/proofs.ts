@@ -4,7 +4,7 @@ import { verifyReplicas } from "../failover/leaders.ts";
 import { poll } from "../harness.ts";
 import { SEEDS, type Sizes } from "./aging.ts";
 import { type KeyedCopy, objectOf } from "./copy-rows.ts";
-import { NODE_COUNT, orderOf, requestJson, type Site } from "./site.ts";
+import { LONG, NODE_COUNT, orderOf, requestJson, type Site } from "./site.ts";
 
 const CALLED_OBJECTS = 50;
 
@@ -45,19 +45,25 @@ export async function findWrongCounts(admin: string, sizes: Sizes): Promise<stri
   const problems: string[] = [];
   for (const [select, count] of Object.entries(expected)) {
     const query = `SELECT ${select}`;
-    const { rows } = await requestJson<{ rows: { count: number }[] }>("POST", `${admin}/query`, {
-      query,
-    });
-    if (rows[0]?.count !== count) problems.push(`${query}: ${rows[0]?.count}, not ${count}`);
+    const found = await countBySql(admin, query);
+    if (found !== count) problems.push(`${query}: ${found}, not ${count}`);
   }
   return problems;
+}
+
+/** Returns the column `count` of the query's first row. */
+export async function countBySql(admin: string, query: string): Promise<number> {
+  const { rows } = await requestJson<{ rows: { count: number }[] }>("POST", `${admin}/query`, {
+    query,
+  });
+  return Number(rows[0]?.count);
 }
 
 /** A leader that hands over compares nothing, so this asks again while some are undecided. */
 export async function findUnequalReplicas(cluster: TestCluster): Promise<string[]> {
   let problems: string[] = [];
   await poll(async () => {
-    const verified = await verifyReplicas(cluster);
+    const verified = await verifyReplicas(cluster, LONG.timeoutMs);
     const others = verified.filter(({ kind, count = 0 }) => kind !== "equal" || count < NODE_COUNT);
     problems = others.map((partition) => JSON.stringify(partition));
     return others.length > 0 && others.every(({ kind }) => kind !== "diverged") && "undecided";

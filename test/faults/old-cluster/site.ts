@@ -12,6 +12,8 @@ import type { Order } from "./services.ts";
 export const NODE_COUNT = 3;
 export const PARTITION_COUNT = 12;
 export const MIB = 1024 * 1024;
+/** Work that grows with the store counts as hanging after an hour. */
+export const LONG = { timeoutMs: 3_600_000 };
 const ORDER_CHARACTERS = 900;
 
 export type Settings = Readonly<Record<string, string>>;
