@@ -17,6 +17,7 @@ import type {
   DocumentStore,
   StoredDocument,
 } from "#platform/documents/versioned-document";
+import { DeploymentParser } from "./deployment-parser.ts";
 import { deploymentCodec } from "./deployment-secrets.ts";
 import {
   decodeSchemaDocument,
@@ -172,8 +173,9 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     const { formatVersion, deployments, removed = [], ...unknown } = stored;
     const names = namesOf(deployments, removed);
     const parts = new Map<string, StoredDeployment>();
+    const parser = new DeploymentParser();
     const read = async (name: string) => {
-      const part = this.#parts.get(name) ?? (await this.#read(name, { shares: true }));
+      const part = this.#parts.get(name) ?? (await this.#read(name, parser));
       if (part !== undefined) parts.set(name, part);
     };
     await Promise.all(names.map(read));
@@ -249,12 +251,12 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
     return name;
   }
 
-  /** Sharing right after the parse keeps a start from holding all copies of a handler at once. */
-  async #read(name: string, { shares = false } = {}): Promise<StoredDeployment | undefined> {
+  /** With a parser, it shares the handlers right away, so that a start never holds all copies. */
+  async #read(name: string, parser?: DeploymentParser): Promise<StoredDeployment | undefined> {
     const document = await this.#options.documents.get(PART_PREFIX + name);
     if (document === undefined) return undefined;
-    const part = this.#codec.read(JSON.parse(gunzipSync(document.contents).toString()));
-    if (shares) this.#handlers.share(part);
+    const part = this.#codec.read((parser ?? JSON).parse(gunzipSync(document.contents).toString()));
+    if (parser !== undefined) this.#handlers.share(part);
     this.#names.set(part, name);
     return part;
   }

@@ -25,6 +25,7 @@ export class SharedHandlers {
   }
 
   #find(handler: StoredHandler): StoredHandler {
+    if (this.#bytes.has(handler)) return handler;
     const json = JSON.stringify(handler);
     const digest = hash("sha256", json, "base64");
     const known = this.#byDigest.get(digest);
@@ -39,7 +40,9 @@ export class SharedHandlers {
     const used = new Set<StoredHandler>();
     visitHandlers(deployments, (handler) => used.add(handler));
     for (const [digest, handler] of this.#byDigest) {
-      if (!used.has(handler)) this.#byDigest.delete(digest);
+      if (used.has(handler)) continue;
+      this.#byDigest.delete(digest);
+      this.#bytes.delete(handler);
     }
   }
 

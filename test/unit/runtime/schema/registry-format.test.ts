@@ -1,8 +1,9 @@
 // Deployments have documents of their own, so that a registration writes one and not all.
 
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { Secret } from "#base/secret";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
+import { DeploymentParser } from "#runtime/schema/deployment-parser";
 import { type DeploymentRegistration, SchemaRegistry } from "#runtime/schema/index";
 import {
   FakeClock,
@@ -252,4 +253,37 @@ test("a removal never raises the size that counts, and each deployment counts", 
   }
 
   expect(Math.floor((await registry.weight()) / 2_048)).toBe(5);
+});
+
+test("a start parses and prints the handlers of an unchanged service only once", async () => {
+  const writer = await open();
+  for (const [index, number] of [0, 1, 0, 0, 1, 0].entries()) {
+    await writer.registerDeployment({ ...registration(number), uri: `http://v${index}/` }, false);
+  }
+  using parse = vi.spyOn(JSON, "parse");
+  using stringify = vi.spyOn(JSON, "stringify");
+
+  const started = await open();
+
+  const count = (texts: readonly unknown[]) => texts.join().split("field0of0").length - 1;
+  expect(count(parse.mock.calls.map(([text]) => text))).toBe(1);
+  // The parser prints the list, and the sharing prints its handler.
+  expect(count(stringify.mock.results.map(({ value }) => value))).toBe(2);
+  expect(started.view().document).toEqual(writer.view().document);
+});
+
+test("the parser is not misled by contents that look like a known service", () => {
+  const known = { name: "A", handlers: [{ name: "run" }] };
+  const parser = new DeploymentParser();
+
+  for (const services of [
+    [known],
+    [{ name: "B", handlers: [{ name: "run", example: known }] }, known],
+    [{ name: "B", metadata: { name: "A", text: JSON.stringify(known) }, handlers: [] }, known],
+    [{ name: "A", 'my"handlers': known.handlers, handlers: [] }],
+    [{ name: "A", handlers: [{ name: "fly" }] }],
+    [{ name: "A", handlers: [{ name: "fly" }, { name: "run" }] }],
+  ]) {
+    expect(parser.parse(JSON.stringify({ services }))).toEqual({ services });
+  }
 });
