@@ -1,4 +1,5 @@
 import type { EngineConnection } from "../engine/engine-connection.ts";
+import { CHUNK_ROWS } from "./column-buffer.ts";
 
 /** The memory budget of a sort. */
 export interface SortMemoryBudget {
@@ -36,7 +37,7 @@ export async function insertInCreationOrder(
   { from, into }: SortedTables,
   memory: SortMemoryBudget,
 ): Promise<void> {
-  const rowsMax = Math.ceil(memory.bytesMax / CACHED_ROW_BYTES);
+  const rowsMax = Math.max(CHUNK_ROWS, Math.ceil(memory.bytesMax / CACHED_ROW_BYTES));
   const ranges = await findRanges(connection, from, rowsMax);
   if (ranges.length === 1) return sortInRanges(connection, { from, into }, memory);
   const [[lastRow] = []] = await connection.read(`SELECT max(rowid) FROM ${from}`);
