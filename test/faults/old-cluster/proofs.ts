@@ -7,6 +7,8 @@ import { type KeyedCopy, objectOf } from "./copy-rows.ts";
 import { LONG, NODE_COUNT, orderOf, requestJson, type Site } from "./site.ts";
 
 const CALLED_OBJECTS = 50;
+/** A query may not read all of the state, and looks up at most so many scopes by name. */
+const SCOPES_PER_QUERY = 1_000;
 
 /** Repeats the calls of copies, which must get the stored results, and calls copied objects. */
 export async function findWrongAnswers(
@@ -32,13 +34,10 @@ export async function findWrongAnswers(
 
 /** Counts by SQL. Calls that came after the aging do not change these counts. */
 export async function findWrongCounts(admin: string, sizes: Sizes): Promise<string[]> {
-  const copied = "scope LIKE 'tenant-%' AND key = 'count'";
   const expected = {
     [`count(*) AS count FROM sys_invocation WHERE created_at <= (
       SELECT max(created_at) FROM sys_invocation WHERE target_handler_name = 'wait')`]:
       sizes.invocations + SEEDS.ended + SEEDS.unfinished,
-    [`count(*) AS count FROM state WHERE ${copied}`]: sizes.objects,
-    [`count(DISTINCT scope) AS count FROM state WHERE ${copied}`]: sizes.tenants,
     "count(*) AS count FROM sys_deployment": sizes.deployments,
     "count(*) AS count FROM sys_schedule": sizes.schedules,
   };
@@ -47,6 +46,23 @@ export async function findWrongCounts(admin: string, sizes: Sizes): Promise<stri
     const query = `SELECT ${select}`;
     const found = await countBySql(admin, query);
     if (found !== count) problems.push(`${query}: ${found}, not ${count}`);
+  }
+  return [...problems, ...(await findWrongTenants(admin, sizes))];
+}
+
+/** Each tenant has an equal share of the objects. */
+async function findWrongTenants(admin: string, sizes: Sizes): Promise<string[]> {
+  const problems: string[] = [];
+  for (let from = 0; from < sizes.tenants; from += SCOPES_PER_QUERY) {
+    const length = Math.min(SCOPES_PER_QUERY, sizes.tenants - from);
+    const scopes = Array.from({ length }, (_, i) => `'${objectOf(from + i, sizes).scope}'`);
+    const found = await countBySql(
+      admin,
+      `SELECT count(*) AS count FROM (
+        SELECT scope FROM state WHERE scope IN (${scopes}) AND key = 'count'
+        GROUP BY scope HAVING count(*) = ${sizes.objects / sizes.tenants})`,
+    );
+    if (found !== length) problems.push(`${found} of ${length} tenants from ${from} on are whole`);
   }
   return problems;
 }
