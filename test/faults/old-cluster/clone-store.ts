@@ -19,7 +19,8 @@ const AGED_TABLES = [
  */
 export async function cloneStore(source: string, target: string): Promise<void> {
   const before = await openRocksDbEngine(target);
-  const own = await Array.fromAsync(readOtherRows(before));
+  const own: KeyValueRow[] = [];
+  for await (const row of readOtherRows(before)) own.push(row);
   await before.close();
   await rm(target, { recursive: true });
   await cp(source, target, { recursive: true });

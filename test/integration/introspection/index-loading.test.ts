@@ -97,7 +97,8 @@ test("a sort caches no more of a large table than its budget", async () => {
     ATTACH '${path}' AS large (BLOCK_SIZE 16384, ROW_GROUP_SIZE 2048);
     CREATE TABLE large.mixed (created_at TIMESTAMPTZ, id VARCHAR USING COMPRESSION uncompressed);
     INSERT INTO large.mixed
-      SELECT make_timestamptz(range * 7919 % 32000), repeat(md5(range::VARCHAR), 4) FROM range(32000);
+      SELECT make_timestamptz(range * 7919 % 32000), repeat(md5(range::VARCHAR), 4)
+      FROM range(32000);
     CREATE TABLE large.sorted AS FROM large.mixed LIMIT 0;
     CHECKPOINT large`);
   const cached: number[] = [];
