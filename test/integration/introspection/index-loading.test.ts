@@ -12,6 +12,7 @@ import {
   sumByBucket,
   timeBucketsEndingAt,
 } from "#api/introspection/lists/timeline";
+import { SqlIndexLink } from "#api/introspection/sql-index/index-link";
 import { databaseAndWalPaths, sqlIndexPaths } from "#api/introspection/sql-index/index-paths";
 import { SQL_INDEX_TABLE } from "#api/introspection/sql-index/index-store";
 import { RowAppender } from "#api/introspection/sql-index/row-appender";
@@ -21,6 +22,7 @@ import { encode } from "#base/wire-codec";
 import { statusCodec } from "#core/records/row-codec";
 import { objectTarget } from "#fixtures/partition-commands";
 import { RowChangeWriter } from "#runtime/partition/sql-index-feed/change-buffer";
+import { SqlIndexFeed } from "#runtime/partition/sql-index-feed/sql-index-feed";
 
 const MIB = 1024 * 1024;
 const EMPTY = new Uint8Array(0);
@@ -149,9 +151,8 @@ async function openIndex(): Promise<SqlIndex> {
   return index;
 }
 
-/** Adds or removes an invocation that began and ended at this time. */
-async function change(index: SqlIndex, kind: "new" | "removed", atMs: number): Promise<void> {
-  const status = encode(statusCodec, {
+function endedAt(atMs: number, value = EMPTY): Uint8Array {
+  return encode(statusCodec, {
     kind: "completed",
     metadata: {
       target: objectTarget("k"),
@@ -171,11 +172,16 @@ async function change(index: SqlIndex, kind: "new" | "removed", atMs: number): P
     runningAtMs: atMs,
     inboxedAtMs: undefined,
     pin: undefined,
-    result: { kind: "success", value: EMPTY },
+    result: { kind: "success", value },
     journalLength: 0,
     commandCount: 0,
     eventCount: 0,
   });
+}
+
+/** Adds or removes an invocation that began and ended at this time. */
+async function change(index: SqlIndex, kind: "new" | "removed", atMs: number): Promise<void> {
+  const status = endedAt(atMs);
   const writer = new RowChangeWriter();
   const id = Buffer.from(`${atMs}`.padStart(24));
   const beforeMs = kind === "new" ? 0 : atMs;
@@ -219,4 +225,38 @@ test("an idle index keeps a third of its budget", async () => {
   await index.refresh();
 
   expect(trim).toHaveBeenLastCalledWith(32 * MIB);
+});
+
+test("the index reads a partition of another node that is larger than may wait", async () => {
+  const row = endedAt(MINUTE_START_MS, new Uint8Array(4_000));
+  const rows = Array.from({ length: 18_000 }, (_, n) => {
+    return { id: Buffer.from(`${n}`.padStart(24)), row, status: row };
+  });
+  const feed = new SqlIndexFeed({
+    engine: {},
+    notes: {},
+    partitionIds: [0],
+    processor: () => undefined,
+    flush: async () => undefined,
+    tables: () => ({ storedInvocations: () => rows, firstEntries: () => [] }),
+  } as never);
+  vi.spyOn(feed, "catchUp").mockResolvedValue(true);
+  const warn = vi.fn();
+  const link = new SqlIndexLink({ feed, logger: { warn } as never, post: (m) => index.accept(m) });
+  const index: SqlIndex = new SqlIndex({
+    engine: async () => engine,
+    paths: sqlIndexPaths(folder),
+    tableContext: { serverVersion: "1" },
+    bytesMax: 96 * MIB,
+    isQuerying: () => false,
+    keepsPayloads: false,
+    onMemoryFull: () => undefined,
+    send: (message) => link.accept(message),
+  });
+  onTestFinished(() => link.close());
+
+  await index.refresh();
+
+  expect(warn).not.toHaveBeenCalled();
+  expect(await connection.read(`SELECT count(*) FROM ${SQL_INDEX_TABLE}`)).toEqual([[18_000n]]);
 });

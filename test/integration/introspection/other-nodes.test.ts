@@ -59,13 +59,14 @@ test("a follower that is ahead of its leader keeps no old journal", async () => 
 test("a row that arrives during the build is there once, though a leader was away", async () => {
   life = await IndexedCluster.start();
   const { feed } = life.cluster.node(3).host;
-  const tellAll = feed.sendAllRows.bind(feed);
-  vi.spyOn(feed, "sendAllRows").mockImplementationOnce(async (partitionId) => {
+  const tellAll = feed.sendNextRows.bind(feed);
+  vi.spyOn(feed, "sendNextRows").mockImplementationOnce(async (partitionId) => {
     await life.send(ID, "hold");
     // This makes the leader write the row.
     await life.cluster.node(1).host.feed.catchUp(false);
-    await tellAll(partitionId);
+    const isWhole = await tellAll(partitionId);
     vi.spyOn(feed, "catchUp").mockResolvedValueOnce(false);
+    return isWhole;
   });
 
   const twice = "SELECT id FROM sys_invocation GROUP BY id HAVING count(*) > 1";

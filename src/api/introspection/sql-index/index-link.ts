@@ -138,7 +138,7 @@ export class SqlIndexLink {
     } else if (request.ask === "catch-up") {
       this.keep();
       isWhole = await feed.catchUp(request.withAttempts);
-    } else if (request.ask === "tell-all") await feed.sendAllRows(request.partitionId);
+    } else if (request.ask === "tell-all") isWhole = await feed.sendNextRows(request.partitionId);
     else if (request.ask === "rest" && busyShare() > BUSY_SHARE)
       await sleep(backgroundScheduler, REST_MS);
     const rows = request.ask === "in-flight" ? await feed.readInFlight() : undefined;

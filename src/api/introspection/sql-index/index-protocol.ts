@@ -17,7 +17,7 @@ export type SqlIndexRequest =
    * changes while it waits for the response.
    */
   | { readonly ask: "catch-up"; readonly withAttempts: boolean }
-  /** Send all rows of a partition that is not in this node's store. */
+  /** Send the next rows of a partition that is not in this node's store. */
   | { readonly ask: "tell-all"; readonly partitionId: number }
   /** Respond when calls can spare the CPU for reading more rows. */
   | { readonly ask: "rest" }
@@ -37,7 +37,7 @@ export interface SqlIndexResponse {
   readonly partitionIds: readonly number[];
   /**
    * False if the node cannot send all changes of `partitionIds`, because some are on nodes that it
-   * cannot reach.
+   * cannot reach. After `tell-all`, it is false while the partition has more rows.
    */
   readonly isWhole: boolean;
   /** The rows, in the response to an `in-flight` request. */

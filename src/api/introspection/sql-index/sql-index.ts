@@ -378,8 +378,8 @@ export class SqlIndex {
         this.progress = { ...this.progress, part: index / partitionIds.size };
         const isStored = stored !== undefined && storedIds.includes(partitionId);
         if (isStored) await this.#readPartition(store, { stored, partitionId }, result);
-        else await this.#request({ ask: "tell-all", partitionId });
-        if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
+        else await this.#fetchPartition(store, partitionId, result);
+        if (this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
       // The scan may have picked up invocations that were created while it ran. Merge their pending
       // changes before the scan ends, so that they are not added twice.
@@ -396,6 +396,13 @@ export class SqlIndex {
     await store.endReading([...partitionIds], result, memory);
     for (const partitionId of partitionIds) this.#complete.add(partitionId);
     await this.#checkpoint(store);
+  }
+
+  async #fetchPartition(store: SqlIndexStore, partitionId: number, result: ReadResult) {
+    for (let isWhole = false; !isWhole; ) {
+      ({ isWhole } = await this.#request({ ask: "tell-all", partitionId }));
+      await this.#mergeWhileReading(store, result);
+    }
   }
 
   async #mergeWhileReading(store: SqlIndexStore, result: ReadResult): Promise<void> {

@@ -50,6 +50,8 @@ export interface SqlIndexFeedOptions {
 
 /** Changes go to the listener in batches of about this many bytes. */
 const HAND_OVER_BYTES = 256 * 1024;
+/** `sendNextRows` sends about this much, which is far less than may wait for a merge. */
+const PORTION_BYTES = 8 * 1024 * 1024;
 const IN_FLIGHT_MAX = 5_000;
 /**
  * Longest time that a catch-up waits for a lagging replica. After that, the query reads from the
@@ -79,6 +81,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
   #encoder: IndexRowEncoder;
   #leaders: IndexWatchClient;
   #fetchTimer: NodeJS.Timeout | undefined;
+  #sending: AsyncGenerator<void, void> | undefined;
   /** Serializes the polling of leaders: only one round runs at a time. */
   #polling: Promise<unknown> = Promise.resolve();
 
@@ -130,6 +133,8 @@ export class SqlIndexFeed implements InvocationWriteListener {
 
   end(): void {
     clearInterval(this.#fetchTimer);
+    this.#sending?.return().catch(() => undefined);
+    this.#sending = undefined;
     this.#listener = undefined;
     this.#leaders = new IndexWatchClient(this.#options.pollLeader);
     this.#encoder = this.#newEncoder();
@@ -235,18 +240,34 @@ export class SqlIndexFeed implements InvocationWriteListener {
     return this.#listener === listener && listener?.isBehind() === true;
   }
 
-  /** Sends all rows of a partition, for a listener that cannot open the store that holds them. */
-  async sendAllRows(partitionId: number): Promise<void> {
-    await this.#options.flush();
+  /**
+   * Sends the next rows of a partition, for a listener that cannot open the store that holds them.
+   * The listener merges them, and calls again for the same partition until this returns true.
+   */
+  async sendNextRows(partitionId: number): Promise<boolean> {
+    this.#sending ??= this.#sendInPortions(partitionId);
+    const sending = this.#sending;
+    const { done = false } = await sending.next();
+    if (done && this.#sending === sending) this.#sending = undefined;
+    this.#handOver();
+    return done;
+  }
+
+  async *#sendInPortions(partitionId: number): AsyncGenerator<void, void> {
     const { writer } = this.#encoder;
+    await this.#options.flush();
     const pages = readStoredIndexRows(this.#options.tables(partitionId), { withInputs: true });
+    let bytes = 0;
     for await (const page of pages) {
       for (const row of page) {
         writer.add({ kind: "found", partitionId, beforeMs: 0, attempt: EMPTY, ...row });
+        bytes += row.status.length;
         this.#handOverLarge();
       }
+      if (bytes < PORTION_BYTES) continue;
+      bytes = 0;
+      yield;
     }
-    this.#handOver();
   }
 
   /** Returns the encoded rows of the invoker's invocations, at most `IN_FLIGHT_MAX`. */
