@@ -67,6 +67,8 @@ function variantsOf(target: string, seed: number): Readonly<Record<string, reado
     }
     case "production-day":
       return { [target]: [], "production-day/threads": ["ARGS=--threads 2"] };
+    case "old-cluster":
+      return { [target]: ["ARGS=--only aged"], "old-cluster/soak": ["ARGS=--only soak"] };
     case "upgrade":
       return { [target]: [`FROM=${LAST_RELEASE}`] };
     case "linearizability":

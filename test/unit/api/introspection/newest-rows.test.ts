@@ -94,7 +94,7 @@ test("a partition that is reset loses its rows, and gets no more from the store"
   newest.addStored([row("paused", 1)], 0);
   newest.addStored([row("paused", 2)], 1);
 
-  newest.addChanges(changes("reset", [{ id: EMPTY, awaits: 0, status: EMPTY }], 1));
+  newest.addChanges(changes("reset", [{ id: Buffer.alloc(0), awaits: 0, status: EMPTY }], 1));
   newest.addStored([row("paused", 3)], 1);
 
   expect(shown(newest)).toEqual(["paused 1"]);

@@ -32,8 +32,12 @@ const LATE_MS = START_MS + 30 * 86_400_000;
 const operation = { invocationId: id, requestId: undefined };
 const KILL = { kind: "kill-invocation", ...operation } as const;
 const RERUN = {
-  ...{ kind: "restart-invocation", ...operation, newInvocationId: id, from: 0 },
-  ...{ pinChange: { kind: "keep" }, retention: KEPT },
+  kind: "restart-invocation",
+  ...operation,
+  newInvocationId: id,
+  from: 0,
+  pinChange: { kind: "keep" },
+  retention: KEPT,
 } as const;
 
 function sleep(completionId: number, wakeUpTimeMs = LATE_MS) {

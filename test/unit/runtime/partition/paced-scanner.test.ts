@@ -18,7 +18,9 @@ test.each([
   const view = () => ({ store, tables: { paced: () => ({ invocations }) } });
   const host = { scans, view, flush: vi.fn(), allPartitionIds: [0] };
 
-  const pages = Array.fromAsync(createPacedScanner(stub(host), "removed-deployments").invocations());
+  const pages = Array.fromAsync(
+    createPacedScanner(stub(host), "removed-deployments").invocations(),
+  );
 
   if (isComplete) await pages;
   else await expect(pages).rejects.toThrow("has changed its leader");
