@@ -103,8 +103,9 @@ async function answer(
 }
 
 /** Tokens without a user have one identity, so only keys or a scope keep their calls apart. */
-function requireSeparateCalls({ scopes, keys }: AccessPatterns): void {
-  if (scopes?.[0] !== "" || !keys?.includes("") || keys.includes("*")) return;
+function requireSeparateCalls({ scopes, keys = [] }: AccessPatterns): void {
+  const hasOwnKeys = keys.some(Boolean) && !keys.includes("*");
+  if (scopes?.[0] !== "" || !hasOwnKeys || !keys.includes("")) return;
   throw invalidArgument(
     'give the token a "user". Without a user or a scope, all tokens with "" in "keys" would ' +
       "get each other's results from services without keys",
