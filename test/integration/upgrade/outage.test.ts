@@ -115,16 +115,12 @@ describe.each(cases)("the outage of $name, from its $source", ({ name, source })
     expect(await server.call("Desk/logged/read")).toBe(logged);
   });
 
-  test("loses the timers of ended calls once the upgrade is finished", async () => {
+  test("loses the timers of ended calls, since a single node finishes its upgrade itself", async () => {
     const folder = join(directory, source === "data" ? "data" : "restored", "upgraded/db");
     const readOwners = async () => {
       const store = await openRocksDbReader(folder);
       return ownersOfSleeps(new PartitionTables(store, 0)).finally(() => store.close());
     };
-    // A restored cluster does not wait for the command.
-    if (source === "data") expect(await readOwners()).toHaveLength(4);
-
-    await server.stet("cluster", "finish-upgrade", "--yes");
 
     const sleeper = expect.stringMatching(/^(invoked|suspended)$/);
     await eventually(async () => expect(await readOwners()).toEqual([sleeper]), 250);
