@@ -22,6 +22,7 @@ export interface Job {
   starts: number;
   /** The number of its runs that have seen their signal abort. */
   aborts: number;
+  /** It silences only the first run, so the counts stay the same however late a test looks. */
   isSilent?: boolean;
   isDone?: boolean;
   /** The headers of its latest attempt. */
@@ -105,10 +106,10 @@ export class LongSteps {
     step: { signal: AbortSignal; show(): unknown },
   ) {
     const job = this.jobOf(name);
-    job.starts++;
+    const run = ++job.starts;
     job.headers = context.request().attemptHeaders;
     while (job.isDone !== true && !step.signal.aborted) {
-      if (job.isSilent !== true) await step.show();
+      if (job.isSilent !== true || run > 1) await step.show();
       await sleep(250);
     }
     if (step.signal.aborted) job.aborts++;
