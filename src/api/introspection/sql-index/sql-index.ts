@@ -82,10 +82,10 @@ const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 const UNWRITTEN_BYTES_MAX = 256 * 1024 * 1024;
 /**
  * Storage options that keep DuckDB within the index's memory budget. DuckDB holds two unfinished
- * blocks per column in memory, and decompresses whole row groups to merge them. Its default sizes
- * are three to four times larger.
+ * blocks per column in memory, and decompresses up to three whole row groups to merge them. With
+ * payloads of 1 kB, that takes 6 kB for each row of a group. Still smaller groups slow the build.
  */
-const FILE_LAYOUT = "BLOCK_SIZE 65536, ROW_GROUP_SIZE 40960";
+const FILE_LAYOUT = "BLOCK_SIZE 65536, ROW_GROUP_SIZE 16384";
 /**
  * The index is checkpointed to its file when unwritten rows take this fraction of its memory
  * budget.
