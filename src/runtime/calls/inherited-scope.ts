@@ -8,7 +8,7 @@ import {
   parseStreamAddress,
   type StreamAddress,
 } from "#core/model/index";
-import { isStreamOfTenant, scopeOfTenant } from "#core/model/security/tenant";
+import { isKeyOfTenant, scopeOfTenant } from "#core/model/security/tenant";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -62,7 +62,7 @@ export function streamAddressOfCall(
 ): StreamAddress | string {
   const own = caller?.scopeRule || isConfined(caller) ? ownScopeOf(caller) : undefined;
   if (violatesScopeConfinement(caller, named || undefined)) return SCOPE_CONFINED_MESSAGE;
-  if (!isStreamOfTenant(caller?.tenant, key)) {
+  if (!isKeyOfTenant(caller?.tenant, key)) {
     return `${KEYS_CONFINED_MESSAGE}. Name the stream so, or add its name to the token's "keys"`;
   }
   if (isConfined(caller)) return checked({ scope: own, name: stripStreamScopePrefix(key, own) });

@@ -94,6 +94,10 @@ const metered = restate.service({
   handlers: {
     ask: restate.handlers.handler({ metadata: { "stet.limit": "model/{scope}" } }, async () => 1),
     mail: restate.handlers.handler({ metadata: { "stet.limit": "mail/{$.to}" } }, async () => 1),
+    own: restate.handlers.handler(
+      { metadata: { "stet.limit": "mail/{header.stet-user}" } },
+      async () => 1,
+    ),
   },
 });
 
@@ -221,11 +225,14 @@ export function testConfinement(getShop: () => Shop): void {
       method: "result",
       parameter: { workflow, key },
     });
-    await ask(backend, stream("report/users/ada/1", "append", "for ada"));
+    await ask(backend, stream("users/ada/1/report", "append", "for ada"));
+    await ask(backend, stream("report/users/ada/1", "append", "about ada"));
+    const keys = ["", "users/ada", "users/ada/*", "report/users/ada/*"];
     await call(backend, "Plain/users%2Fada/put", "of ada");
     await call(backend, "Common/stock/put", "of all");
     const refused = [
       read("import/7"),
+      read("report/users/ada/1"),
       stream("users/bob/1", "share", {}),
       get("Plain", "import"),
       get("Plain", ""),
@@ -241,7 +248,8 @@ export function testConfinement(getShop: () => Shop): void {
       });
     }
     expect([
-      await ask(unscopedUser, through(read("report/users/ada/1"))),
+      await ask(unscopedUser, through(read("users/ada/1/report"))),
+      await ask(await logIn({ user: "ada", keys }), through(read("report/users/ada/1"))),
       await ask(unscopedUser, through(get("Plain", "users/ada"))),
       await ask(unscopedUser, get("Common", "stock")),
       await ask(unscopedUser, link("Vote", "users/ada/7")),
@@ -249,6 +257,7 @@ export function testConfinement(getShop: () => Shop): void {
       await ask(await logIn({}), read("import/7")),
     ]).toMatchObject([
       { messages: ["for ada"] },
+      { messages: ["about ada"] },
       "of ada",
       "of all",
       ...Array(2).fill({ path: expect.stringContaining("/stet.links/") }),
@@ -506,6 +515,15 @@ export function testConfinement(getShop: () => Shop): void {
 
     const ofHash = createHash("sha256").update(hash).digest("hex").slice(0, 32);
     expect([await leftOf(`mail/${hash}`), await leftOf(`mail/${ofHash}`)]).toEqual([99, 97]);
+  });
+
+  test("a limit on the user's header counts for that user, whatever the request says", async () => {
+    const eve = await logIn({ user: "eve" });
+
+    await call(eve, "Metered/own");
+    await post(eve, "call/Metered/own", undefined, { "stet-user": "zoe" });
+
+    expect([await leftOf("mail/eve"), await leftOf("mail/zoe")]).toEqual([98, 100]);
   });
 
   test("a refusing singleton names the unfinished call only to the backend", async () => {

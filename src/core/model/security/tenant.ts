@@ -36,16 +36,10 @@ function keysOfTenant(tenant: string | undefined): readonly string[] | undefined
   return isTenantOfKeys(tenant) ? JSON.parse(tenant).slice(1) : undefined;
 }
 
-/** Whether a key within the tenant's scope belongs to it. */
+/** Whether a key or a stream's name within the tenant's scope belongs to it. */
 export function isKeyOfTenant(tenant: string | undefined, key: string | undefined): boolean {
   const matches = (pattern: string) => key !== undefined && matchesWildcard(pattern, key);
   return keysOfTenant(tenant)?.some(matches) ?? true;
-}
-
-/** Handlers name streams after their key, so `report/users/ada/7` is Ada's too. */
-export function isStreamOfTenant(tenant: string | undefined, name: string): boolean {
-  if (isKeyOfTenant(tenant, name)) return true;
-  return isKeyOfTenant(tenant, /^(?!users\/)[^/]+\/(users\/.*)/s.exec(name)?.[1]);
 }
 
 /** Whether a tenant has the scope and all keys of another. */

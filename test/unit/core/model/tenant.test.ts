@@ -1,21 +1,21 @@
 import { expect, test } from "vitest";
-import { coversTenant, isStreamOfTenant, tenantWithoutScope } from "#core/model/security/tenant";
+import { coversTenant, isKeyOfTenant, tenantWithoutScope } from "#core/model/security/tenant";
 
 const ofKeys = (...keys: string[]) => tenantWithoutScope(keys);
 const ADA = ofKeys("users/ada", "users/ada/*", "", "7");
 
 test.each([
   ["users/ada", true],
-  ["report/users/ada/7", true],
+  ["users/ada/7/report", true],
+  ["audit/users/ada", false],
   ["7", true],
   ["import/7", false],
   ["users/adam", false],
   ["users/users/ada", false],
   ["users/bob/users/ada", false],
-  ["report/users/bob/users/ada", false],
   ["", false],
-])("the stream %j is Ada's: %s", (name, expected) => {
-  expect(isStreamOfTenant(ADA, name)).toBe(expected);
+])("the name %j is Ada's: %s", (name, expected) => {
+  expect(isKeyOfTenant(ADA, name)).toBe(expected);
 });
 
 test.each([
