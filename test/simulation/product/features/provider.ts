@@ -37,6 +37,8 @@ interface ProviderRequest {
 }
 
 const WEATHER = ["answer", "answer", "broken", "broken", "busy", "too large"] as const;
+/** Chance alone could refuse a question for longer than any deadline. Retries wait up to 60 s. */
+const BAD_WEATHER_MS_MAX = 90_000;
 
 export const providerOf = perRun((run) => new Provider(run));
 
@@ -75,8 +77,14 @@ class Provider {
       .reduce((sum, { billed }) => sum + billed, 0);
   }
 
-  #decide({ fate: given }: Question): Refusal | undefined {
-    const fate = given === "weather" ? this.#run.random.pick(WEATHER) : given;
+  #drawWeather(question: Question): (typeof WEATHER)[number] {
+    const { world, random } = this.#run;
+    const sinceMs = this.requestsOf(question)[0]?.atMs ?? world.nowMs;
+    return world.nowMs - sinceMs > BAD_WEATHER_MS_MAX ? "answer" : random.pick(WEATHER);
+  }
+
+  #decide(question: Question): Refusal | undefined {
+    const fate = question.fate === "weather" ? this.#drawWeather(question) : question.fate;
     if (fate === "changed code") return this.isMended ? undefined : "broken";
     return fate === "answer" || (fate === "no credit" && this.isMended) ? undefined : fate;
   }
