@@ -6,7 +6,11 @@ export { BackupNode } from "./backup-node.ts";
 export { clusterSeedFromBackup } from "./backup-seed.ts";
 export { checkBackupsHaveDocument, findFoldersWithKeys } from "./check-copies.ts";
 export { clusterBackupFolder, initialFolderRegistry } from "./folder-registry.ts";
-export { ENCRYPTION_KEYS_DOCUMENT, readKeysFile } from "./newest-documents.ts";
+export {
+  decodeReadableKeyFields,
+  ENCRYPTION_KEYS_DOCUMENT,
+  readKeysFile,
+} from "./newest-documents.ts";
 export {
   type ChosenRestorePoint,
   chooseRestorePoint,

@@ -86,14 +86,18 @@ export function keySetIdOf(documents: Documents): string | undefined {
 }
 
 interface ReadableKeyFields {
+  readonly masterKey: string;
   readonly publicKey: string;
   readonly destroyed: readonly { readonly scope: string }[];
 }
 
-/** Returns the fields of the key document that are not encrypted, which are in its first line. */
 function readableKeyFieldsOf(documents: Documents): ReadableKeyFields | undefined {
   const contents = documents.find(({ name }) => name === ENCRYPTION_KEYS_DOCUMENT)?.contents;
-  if (contents === undefined) return undefined;
+  return contents && decodeReadableKeyFields(contents);
+}
+
+/** Returns the fields of the key document that are not encrypted, which are in its first line. */
+export function decodeReadableKeyFields(contents: Uint8Array): ReadableKeyFields {
   const end = contents.indexOf(NEWLINE);
   return decodeJson(end === -1 ? contents : contents.subarray(0, end));
 }

@@ -9,11 +9,11 @@ import { systemScheduler } from "#async/timers";
 import {
   type ChosenRestorePoint,
   chooseRestorePoint,
+  decodeReadableKeyFields,
   ENCRYPTION_KEYS_DOCUMENT,
   type RestorePoint,
   readKeysFile,
 } from "#backup/backups/index";
-import { decodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { maskAddress } from "#base/secret";
 import { systemClock, systemRandom } from "#cluster";
@@ -165,7 +165,7 @@ export async function checkBackupMasterKey(
   if (keys === undefined) return undefined;
   const { decodeKeyDocument, openMasterKeys } = await import("#security/encryption/index");
   const { encryption } = (await readConfiguration(run)).configuration;
-  const { masterKey } = decodeJson<{ readonly masterKey: string }>(keys.contents);
+  const { masterKey } = decodeReadableKeyFields(keys.contents);
   try {
     const masters = openMasterKeys(encryption);
     if (masters.length === 0) return masterKey;

@@ -7,6 +7,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   truncateSync,
   watch,
@@ -15,12 +16,23 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import {
+  decodeBackupFile,
+  documentFromBase64,
+  documentsSchema,
+  documentToBase64,
+  encodeBackupFile,
+} from "#backup/backups/backup-format";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { runBuilt } from "#fixtures/run-built";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
 import { StetProcess } from "#fixtures/stet-process";
+import { decodeKeyDocument, encodeKeyDocument } from "#security/encryption/key-document-codec";
+import { openMasterKeys } from "#security/encryption/master-key";
+import { withReceipts } from "../../unit/security/encryption/aged-keys.ts";
+import { stub } from "../../unit/stub.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "stet-backup-commands-"));
 const store = join(folder, "store");
@@ -262,40 +274,62 @@ test("without a cluster, verify finds a damaged part, and a restore leaves no fo
   expect(existsSync(join(folder, "damaged"))).toBe(false);
 });
 
-test("verify and restore open an encrypted backup with the master key that they are given", async () => {
-  const place = join(folder, "encrypted");
-  const configOf = (name: string): string => {
-    writeFileSync(join(folder, `${name}.key`), randomBytes(32).toString("base64"));
-    const lines = `backup.destination = "file://${place}"\nencryption.master-key-file = "${name}.key"`;
-    writeFileSync(join(folder, `${name}.toml`), lines);
-    return `${name}.toml`;
-  };
-  const [right, wrong] = [configOf("right"), configOf("wrong")];
-  const node = await NodeProcess.start({
-    settings: {
-      DEFAULT_NUM_PARTITIONS: "1",
-      STET_BACKUP__DESTINATION: `file://${place}`,
-      STET_ENCRYPTION__MASTER_KEY_FILE: join(folder, "right.key"),
-    },
+/** Gives the keys of the backups so many receipts. Beyond 1,000, they have another stored form. */
+async function addReceipts(place: string, masterKeyFile: string, count: number): Promise<void> {
+  const file = join(place, ...globSync("**/keys.json", { cwd: place }));
+  const masters = openMasterKeys(stub({ masterKeyFile }));
+  const stored = decodeBackupFile(readFileSync(file), file, documentsSchema);
+  const changed = stored.map(documentFromBase64).map(async ({ name, contents }) => {
+    if (name !== "schema/keys") return { name, contents };
+    const aged = withReceipts(await decodeKeyDocument(contents, masters), count);
+    return { name, contents: await encodeKeyDocument(aged, masters) };
   });
-  await node.whenSaid("Backup completed");
-  await node.dispose();
+  writeFileSync(file, encodeBackupFile((await Promise.all(changed)).map(documentToBase64)));
+}
 
-  const results = await Promise.all([
-    stet("backup", "verify", "-c", right),
-    stet("backup", "verify", "--from", place),
-    stet("backup", "verify", "-c", wrong),
-    stet("backup", "restore", "-c", wrong, "--dry-run"),
-  ]);
+test.each([0, 1_001])(
+  "verify and restore open a backup with %i destroyed keys by its master key",
+  async (count) => {
+    const place = join(folder, `encrypted-${count}`);
+    const configOf = (name: string): string => {
+      writeFileSync(join(folder, `${name}.key`), randomBytes(32).toString("base64"));
+      const lines = `backup.destination = "file://${place}"\nencryption.master-key-file = "${name}.key"`;
+      writeFileSync(join(folder, `${name}.toml`), lines);
+      return `${name}.toml`;
+    };
+    const [right, wrong] = [configOf("right"), configOf("wrong")];
+    const node = await NodeProcess.start({
+      settings: {
+        DEFAULT_NUM_PARTITIONS: "1",
+        STET_BACKUP__DESTINATION: `file://${place}`,
+        STET_ENCRYPTION__MASTER_KEY_FILE: join(folder, "right.key"),
+      },
+    });
+    await node.whenSaid("Backup completed");
+    await node.dispose();
+    if (count > 0) await addReceipts(place, join(folder, "right.key"), count);
 
-  const refusal = {
-    exitCode: 1,
-    output: expect.stringMatching(/cannot be opened.*you have given/),
-  };
-  expect(results).toEqual([
-    { exitCode: 0, output: expect.stringContaining("The backup is intact") },
-    { exitCode: 0, output: expect.stringMatching(/master key file-\w+, which was not tried/) },
-    refusal,
-    refusal,
-  ]);
-});
+    const results = await Promise.all([
+      stet("backup", "verify", "-c", right),
+      stet("backup", "verify", "--from", place),
+      stet("backup", "verify", "-c", wrong),
+      stet("backup", "restore", "-c", wrong, "--dry-run"),
+    ]);
+
+    const refusal = {
+      exitCode: 1,
+      output: expect.stringMatching(/cannot be opened.*you have given/),
+    };
+    expect(results).toEqual([
+      { exitCode: 0, output: expect.stringContaining("The backup is intact") },
+      { exitCode: 0, output: expect.stringMatching(/master key file-\w+, which was not tried/) },
+      refusal,
+      refusal,
+    ]);
+    const drill = start("backup", "restore", "--paused", "--partitions", "2", "-c", right);
+    await drill.whenSaid("Throw it away");
+    const admin = /--admin (\S+)/.exec(drill.output)?.[1];
+    const keys = await get(`${admin}/stet/cluster/keys.list`, {});
+    expect(JSON.parse(keys.text).destroyed).toHaveLength(count);
+  },
+);
