@@ -1,8 +1,16 @@
 // `make planted-bugs`: known defects, each of which a check must find.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
 import { PLANTED_DEFECTS, type PlantedDefect } from "./planted-defects.ts";
@@ -25,7 +33,15 @@ const PROCESSOR_SECONDS_MAX = 600;
 const CHECK_MS_MAX = 1_800_000;
 const NODE = process.execPath;
 const SIMULATION = "test/simulation/nodes/run.ts";
-const VITEST = ["node_modules/vitest/vitest.mjs", "run", "--config", "test/vitest.config.ts"];
+const VITEST = [
+  "node_modules/vitest/vitest.mjs",
+  "run",
+  "--config=test/vitest.config.ts",
+  "--bail=1",
+];
+const UNIT_FOLDERS = ["cluster", "runtime/partition", "core/state-machine"].map(
+  (folder) => `test/unit/${folder}`,
+);
 
 const CHECKS: readonly Check[] = [
   {
@@ -50,7 +66,7 @@ const CHECKS: readonly Check[] = [
   },
   {
     name: "product seeds of CI",
-    command: [...VITEST, "--bail", "1", "test/simulation/product-simulation.test.ts"],
+    command: [...VITEST, "test/simulation/product-simulation.test.ts"],
   },
   ...["fairness", "thaws"].map((feature) => ({
     name: `simulated ${feature}`,
@@ -84,14 +100,7 @@ const CHECKS: readonly Check[] = [
   },
   {
     name: "unit tests",
-    command: [
-      ...VITEST,
-      "--project",
-      "unit",
-      "test/unit/cluster",
-      "test/unit/runtime/partition",
-      "test/unit/core/state-machine",
-    ],
+    command: [...VITEST, "--project", "unit", ...UNIT_FOLDERS],
   },
   {
     name: "a log on a real disk",
@@ -191,7 +200,8 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
   const closest = closestTo(defect);
   const rankOf = ({ name, command }: Check) =>
     name === closest ? 0 : command.includes("--project") ? 1 : 2;
-  for (const check of checks.toSorted((left, right) => rankOf(left) - rankOf(right))) {
+  const all = [...nearUnitTests(defect), ...checks];
+  for (const check of all.toSorted((left, right) => rankOf(left) - rankOf(right))) {
     const reason = await run(copy, check);
     if (reason === undefined) continue;
     finders.push(`${check.name}: ${reason}`);
@@ -201,13 +211,22 @@ async function plant(copy: string, defect: PlantedDefect): Promise<readonly stri
   return finders;
 }
 
+/** Returns the part of the check "unit tests" that mirrors the defect's folder, if there is one. */
+function nearUnitTests({ file }: PlantedDefect): readonly Check[] {
+  if (values.all || !checks.some(({ name }) => name === "unit tests")) return [];
+  let folder = dirname(file.replace(/^(src\/)?/, "test/unit/"));
+  while (!existsSync(join(ROOT, folder))) folder = dirname(folder);
+  if (!UNIT_FOLDERS.some((each) => folder.startsWith(each))) return [];
+  return [{ name: "unit tests", command: [...VITEST, "--project", "unit", `${folder}/`] }];
+}
+
 function closestTo({ name, file }: PlantedDefect): string {
   if (name.startsWith("product:")) return "product seeds of CI";
   if (file.includes("schedule")) return "simulated schedules";
   if (file.includes("/streams/")) return "simulated streams";
   if (/\/objects\/|merge-catalogue/.test(file)) return "simulated objects";
   if (file.includes("attempt-starter")) return "simulated thaws";
-  if (file.includes("home/turns")) return "simulated fairness";
+  if (file.includes("fair-queueing")) return "simulated fairness";
   if (file.includes("flow-control")) return "simulated product";
   if (/backup|change-feed|encryption|kafka|document-table/.test(file)) return "simulated features";
   return file.startsWith("cluster/") ? "simulated groups" : "simulated nodes";
@@ -218,7 +237,12 @@ async function run(copy: string, { command }: Check): Promise<string | undefined
   const limited = `ulimit -t ${PROCESSOR_SECONDS_MAX}; exec "$0" "$@"`;
   const child = spawn("/bin/sh", ["-c", limited, NODE, ...command], {
     cwd: copy,
-    env: { ...process.env, NO_COLOR: "1", FORCE_COLOR: undefined },
+    env: {
+      ...process.env,
+      NO_COLOR: "1",
+      FORCE_COLOR: undefined,
+      NODE_COMPILE_CACHE: join(copy, "compiled"),
+    },
     timeout: CHECK_MS_MAX,
     killSignal: "SIGKILL",
   });
