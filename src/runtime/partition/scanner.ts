@@ -69,16 +69,11 @@ export function createPacedScanner(host: PartitionHost, scan: BackgroundScan) {
     try {
       await host.flush();
       for (const partitionId of host.allPartitionIds) {
-        const { store, tables: unpaced } = host.view(partitionId);
-        const tables = unpaced.paced(scans.paceOf(scan));
+        const tables = host.view(partitionId).tables.paced(scans.paceOf(scan));
         for await (const page of pages(tables.invocations(), failureBytesOf)) {
           // The leader, which knows the attempts, may have changed since the last page.
           const { attempts } = host.view(partitionId);
           yield await withAttempts(page, { partitionId, attempts });
-        }
-        // The rows of a replica that has left are deleted, which looks like the end of the table.
-        if (store !== undefined && host.view(partitionId).store !== store) {
-          throw new Error(`Partition ${partitionId} has changed its leader during the scan`);
         }
       }
       scans.noteRound(scan);

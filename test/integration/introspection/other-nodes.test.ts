@@ -74,3 +74,13 @@ test("a row that arrives during the build is there once, though a leader was awa
   expect(await rowsOf(index, twice)).toEqual([]);
   expect(await rowsOf(index, "SELECT id FROM sys_invocation")).toContainEqual({ id: ID });
 });
+
+test("a node reads no further rows for an index that has ended", async () => {
+  life = await IndexedCluster.start();
+  const { feed } = life.cluster.node(3).host;
+  await feed.begin({ onChanges: () => undefined, isBehind: () => false }, false);
+
+  feed.end();
+
+  await expect(feed.sendNextRows(0)).rejects.toThrow("has ended during its build");
+});

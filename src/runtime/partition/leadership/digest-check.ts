@@ -53,6 +53,8 @@ export class DigestCheck {
   #from: Uint8Array | undefined;
   /** The index of the round's latest record, if the round has seen no other record. */
   #quietIndex: number | undefined;
+  /** A requested comparison has found a difference, which may lie behind the round's position. */
+  #isRefuted = false;
   #equalAtMs: number | undefined;
   #problem: string | undefined;
   readonly #closing = new AbortController();
@@ -94,6 +96,7 @@ export class DigestCheck {
   async run(): Promise<DigestVerdict | undefined> {
     const verdict = (await this.#compare(undefined))?.verdict;
     if (verdict?.kind === "equal") this.#noteEqual();
+    if (verdict?.kind === "diverged" || verdict?.kind === "undecided") this.#isRefuted = true;
     return verdict;
   }
 
@@ -130,6 +133,11 @@ export class DigestCheck {
       return Math.max(intervalMs, compared?.restMs ?? 0);
     }
     const { index, next, restMs } = compared;
+    if (this.#isRefuted) {
+      this.#isRefuted = false;
+      this.#from = START;
+      return restMs;
+    }
     this.#problem = undefined;
     this.#noteOwnRecord(index, isFirst);
     this.#from = next ?? START;

@@ -245,6 +245,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
    * The listener merges them, and calls again for the same partition until this returns true.
    */
   async sendNextRows(partitionId: number): Promise<boolean> {
+    if (!this.hasListener) throw new Error("The SQL index has ended during its build");
     this.#sending ??= this.#sendInPortions(partitionId);
     const sending = this.#sending;
     const { done = false } = await sending.next();

@@ -114,6 +114,21 @@ test.for([
   expect([check.problem, check.equalAtMs]).toEqual([undefined, 2_300]);
 });
 
+test("a round starts again after a requested comparison has found a difference", async () => {
+  const replicas = new Replicas();
+  const check = replicas.lead();
+  await replicas.world.runFor(FIRST_MS + 60);
+  const good = replicas.peer;
+  replicas.peer = { digest: "other", restMs: 0 };
+  await check.run();
+  replicas.peer = good;
+
+  await replicas.world.runFor(200);
+
+  expect(replicas.records.slice(2, 5)).toEqual(["260: all", "300: 2", "350: 0"]);
+  expect(check.equalAtMs).toBe(450);
+});
+
 test("a log that takes no record is a problem, and a single replica is none", async () => {
   const replicas = new Replicas();
   let nodes = [1, 2];
