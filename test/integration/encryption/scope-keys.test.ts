@@ -93,6 +93,9 @@ test("with its key, the data of a scope is lost on all nodes and in snapshots", 
   const said = await stet("keys", "destroy", "acme", "--yes", "--receipt", receipt);
   expect(said).toContain("The key of acme is destroyed");
   expect(said).not.toContain("These nodes");
+  await expect(stet("keys", "destroy", "acme", "--yes", "--receipt", folder)).rejects.toThrow(
+    "acme is destroyed, but its receipt cannot be written",
+  );
   const checked = execFileSync(
     "openssl",
     ["pkeyutl", "-verify", "-rawin", "-in", receipt, "-sigfile", `${receipt}.sig`].concat(

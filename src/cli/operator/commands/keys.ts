@@ -1,11 +1,13 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
+import { errorMessage } from "#base/error-message";
 import type {
   EncryptionKeysReport,
   EncryptReply,
   KeyDestructionReport,
 } from "#core/api-types/operators";
 import { commandGroup, operatorCommand, withAction, withYesFlagInHelp } from "../../command.ts";
+import { OperatorError } from "../operator-error.ts";
 import { renderTable } from "../table.ts";
 
 const RECEIPT_HELP = `
@@ -135,9 +137,15 @@ function destroyCommand(): Command {
 }
 
 async function writeReceipt(file: string, reply: KeyDestructionReport): Promise<void> {
-  await writeFile(file, reply.receipt);
-  await writeFile(`${file}.sig`, Buffer.from(reply.signature, "base64"));
-  await writeFile(`${file}.pem`, reply.publicKey);
+  try {
+    await writeFile(file, reply.receipt);
+    await writeFile(`${file}.sig`, Buffer.from(reply.signature, "base64"));
+    await writeFile(`${file}.pem`, reply.publicKey);
+  } catch (cause) {
+    const text = `The key of ${reply.scope} is destroyed, but its receipt cannot be written`;
+    const advice = "Repeat the command with another --receipt";
+    throw new OperatorError("USAGE", `${text}: ${errorMessage(cause)}`, { advice, cause });
+  }
 }
 
 function describeDestroyed(
