@@ -101,13 +101,13 @@ product_import = stet.Workflow("Import", scope="none")
 
 @product_import.main()
 async def import_products(ctx: stet.WorkflowContext, rows: list[Row]) -> list[str]:
-    results = await ctx.fan_out(import_row, rows, concurrency=5, progress=f"{ctx.key()}/import")
+    results = await ctx.fan_out(import_row, rows, concurrency=5, progress=f"imports/{ctx.key()}")
     return [f"Row {n}: {each.error.message}" for n, each in enumerate(results, 1) if not each.ok]
 
 
 @product_import.handler()
 async def progress_url(ctx: stet.WorkflowSharedContext) -> str:
-    return (await ctx.stream(f"{ctx.key()}/import", stet.Progress).share()).url
+    return (await ctx.stream(f"imports/{ctx.key()}", stet.Progress).share()).url
 
 
 services = (shop, order, product_import, import_row)

@@ -227,7 +227,7 @@ export function testConfinement(getShop: () => Shop): void {
     });
     await ask(backend, stream("users/ada/1/report", "append", "for ada"));
     await ask(backend, stream("report/users/ada/1", "append", "about ada"));
-    const keys = ["", "users/ada", "users/ada/*", "report/users/ada/*"];
+    const keys = ["", "users/ada", "users/ada/*", "report/users/ada", "report/users/ada/*"];
     await call(backend, "Plain/users%2Fada/put", "of ada");
     await call(backend, "Common/stock/put", "of all");
     const refused = [

@@ -6,10 +6,10 @@ export const report = stet.workflow({
   name: "Report",
   handlers: {
     async run(context, month: string) {
-      await context.stream(`${context.key}/report`).append("started");
+      await context.stream(`report/${context.key}`).append("started");
       return `The report for ${month}`;
     },
-    progress: (context) => context.stream(`${context.key}/report`).share(),
+    progress: (context) => context.stream(`report/${context.key}`).share(),
   },
 });
 

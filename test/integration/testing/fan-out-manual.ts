@@ -19,11 +19,11 @@ export const imports = stet.workflow({
   scope: "none",
   handlers: {
     run: async (context, rows: Row[]) => {
-      const progress = `${context.key}/import`;
+      const progress = `import/${context.key}`;
       const results = await context.fanOut(importRow, rows, { concurrency: 20, progress });
       return results.flatMap((result) => (result.ok ? [] : [result.error.message]));
     },
-    progress: (context) => context.stream<stet.Progress>(`${context.key}/import`).share(),
+    progress: (context) => context.stream<stet.Progress>(`import/${context.key}`).share(),
   },
 });
 

@@ -88,14 +88,14 @@ export const productImport = stet.workflow({
   scope: "none",
   handlers: {
     run: async (context, rows: Row[]) => {
-      const progress = `${context.key}/import`;
+      const progress = `imports/${context.key}`;
       const results = await context.fanOut(importRow, rows, { concurrency: 5, progress });
       return results.flatMap((result, index) =>
         result.ok ? [] : [`Row ${index + 1}: ${result.error.message}`],
       );
     },
     progress: stet.shared((context) =>
-      context.stream<stet.Progress>(`${context.key}/import`).share(),
+      context.stream<stet.Progress>(`imports/${context.key}`).share(),
     ),
   },
 });

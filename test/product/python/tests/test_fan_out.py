@@ -14,7 +14,7 @@ def test_the_import_returns_its_errors(stet_server: Server) -> None:
     rows = [Row("Tea", 3), Row("Jam", -1)]
 
     assert stet_server.call(run, rows, key="first") == ["Jam has a negative price"]
-    assert stet_server.messages("first/import", stet.Progress)[-1] == stet.Progress(2, 2, 1)
+    assert stet_server.messages("import/first", stet.Progress)[-1] == stet.Progress(2, 2, 1)
 
 
 @pytest.mark.parametrize(
