@@ -216,6 +216,8 @@ const FIRST_FORMATS = {
   "tenant-calls": 8,
   /** The key document has a packed form, which holds more destroyed and rotated keys. */
   "packed-keys": 8,
+  /** Calls of a tool with `once` share a key if they differ only in members beyond its schema. */
+  "extended-tool-keys": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

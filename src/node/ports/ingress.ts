@@ -64,7 +64,7 @@ export function openIngress(parts: NodeWithFeatures, ingressUrl: () => string): 
       origins: ingress.mcpOrigins,
       providers: configuration.identityProviders,
       spellIssuer: access.oidc?.spellIssuer,
-      normalizesKeys: () => formatAllows(cluster.format, "normalized-tool-keys"),
+      allows: (feature) => formatAllows(cluster.format, feature),
       ingressUrl: () => ingressUrl().replace(/\/$/, ""),
     },
     objects: {

@@ -50,6 +50,16 @@ const jobs = stet.service({
     reserve: stet.handler({ tool: "reserve", input: booking }, yearOf),
     tag: stet.handler({ input: z.string().transform(Number).or(z.date()) }, async (_, tag) => tag),
     id: stet.handler({ tool: { name: "id", once: true } }, async (context) => context.request().id),
+    strict: stet.handler(
+      { tool: { name: "strict", once: true }, input: z.strictObject({ city: z.string() }) },
+      async (_, { city }) => city,
+    ),
+    declines: stet.handler(
+      { tool: { name: "declines", once: true }, input: address },
+      async (context) => {
+        throw new restate.TerminalError(context.request().id);
+      },
+    ),
     waits: stumbling("waits", { initialInterval: 60_000 }),
     hurries: stumbling("hurries", {
       initialInterval: 1,
@@ -144,7 +154,7 @@ describe.concurrent("a client", () => {
     const { handle } = first;
     expect([first.status, ofBob.status]).toEqual(["running", "running"]);
     const later = await logIn("ada", PATIENT);
-    const repeat = later.use("refund_order", { cents: "500", order: "A-7" });
+    const repeat = later.use("refund_order", { cents: "500", order: "A-7", toolCallId: "2" });
     const asked = () => mails.filter(({ title }) => title.includes("A-7"));
     await expect.poll(() => asked().length, PATIENTLY).toBe(1);
 
@@ -157,6 +167,17 @@ describe.concurrent("a client", () => {
     expect(await bob.use("wait_for_result", { handle })).toEqual(unknown);
     expect(await ada.use("wait_for_result", { handle: ofBob.handle })).toEqual(unknown);
     expect((await bob.use("refund_order", { order: "A-7", cents: 500 })).status).toBe("running");
+  });
+
+  test("can correct a member that the schema refuses, and gets another failure again", async () => {
+    const { use } = await logIn("ada", PATIENT);
+    const [plain, extended] = [{ city: "Oslo" }, { city: "Oslo", toolCallId: "1" }];
+
+    expect(await use("strict", extended)).toMatchObject({ isError: true });
+    expect((await use("strict", plain)).text).toBe("Oslo");
+    const { text } = await use("declines", extended);
+    expect(text).toContain("inv_");
+    expect((await use("declines", plain)).text).toContain(text);
   });
 
   test.for(["users", "backends"])(

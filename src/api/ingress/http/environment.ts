@@ -90,8 +90,8 @@ export interface McpServices {
   readonly origins: readonly string[];
   readonly providers: readonly Pick<ProviderSettings, "issuer" | "roles" | "mcp">[];
   readonly spellIssuer?: ((issuer: string) => Promise<string>) | undefined;
-  /** Whether all nodes have the format `normalized-tool-keys`. */
-  normalizesKeys(): boolean;
+  /** Whether all nodes have the format of a kind of idempotency keys. */
+  allows(feature: "normalized-tool-keys" | "extended-tool-keys"): boolean;
   /** Returns the address at which clients reach the ingress, without a trailing slash. */
   ingressUrl(): string;
 }

@@ -14,9 +14,15 @@ interface ToolCall {
   readonly target: InvocationTarget;
 }
 
+const INVALID_INPUT = 400;
+
 /**
  * Returns undefined where the builder of calls makes a random key itself, and for the run of a
  * workflow, which its key identifies.
+ *
+ * Calls that add members to those of the schema, such as a client's own id, share one key. The
+ * plain call has another, and each joins the other's call. With only one key, a model could not
+ * correct a call that a strict schema has refused.
  *
  * Stet 0.5 hashed the arguments as they were sent, and only the name of the caller. If that gives
  * another key, and a call with that key is still kept, the repeat joins that call. Until the
@@ -37,14 +43,26 @@ export async function findIdempotencyKey(
   const keyOf = (caller: unknown, values: unknown) =>
     sign(printValue(["once", tool.name, proof, caller, scope, values], true));
   const essence = given.essence();
-  const own = keyOf(issuer === undefined ? name : [issuer, name], essence);
+  const caller = issuer === undefined ? name : [issuer, name];
+  const own = keyOf(caller, essence);
+  const named = given.namedEssence?.();
+  const plain = named === undefined ? own : keyOf(caller, named);
+  const extended = named === undefined ? own : keyOf(caller, ["extended", named]);
   // Stet 0.5 had no end users.
-  if (environment.endUser !== undefined) return own;
-  const earlier = keyOf(name, JSON.parse(given.earlierText, keepLongNumbers));
-  const key = mcp.normalizesKeys() ? own : earlier;
-  for (const idempotencyKey of new Set([earlier, keyOf(name, essence)])) {
-    const id = idempotencyKey === key ? undefined : deriveInvocationId({ target, idempotencyKey });
-    if (id !== undefined && (await readInvocationProgress(environment, id))) return idempotencyKey;
+  const earlier =
+    environment.endUser === undefined
+      ? [keyOf(name, JSON.parse(given.earlierText, keepLongNumbers)), keyOf(name, essence)]
+      : [];
+  const newest = plain !== own && mcp.allows("extended-tool-keys") ? extended : own;
+  const key = mcp.allows("normalized-tool-keys") ? newest : (earlier[0] ?? own);
+  for (const idempotencyKey of new Set([...earlier, own, plain, extended])) {
+    if (idempotencyKey === key) continue;
+    const stored = (environment.endUser?.keyPrefix ?? "") + idempotencyKey;
+    const id = deriveInvocationId({ target, idempotencyKey: stored });
+    const found = id && (await readInvocationProgress(environment, id));
+    if (!found) continue;
+    const isRefused = found.state === "completed" && found.failure?.code === INVALID_INPUT;
+    if (!isRefused || idempotencyKey !== extended) return idempotencyKey;
   }
   return key;
 }

@@ -9,7 +9,7 @@ import { Harness, JSON_TYPE } from "./support.ts";
 
 const ENDED = { result: { kind: "success", value: Buffer.from("1") } } as unknown;
 
-function open(schema: object, once = true, normalizesKeys = () => true) {
+function open(schema: object, once = true, allows = (_feature: string) => true) {
   const jsonSchema = schema instanceof z.ZodType ? z.toJSONSchema(schema, { io: "input" }) : schema;
   const input = { contentType: "application/json", jsonSchema };
   const handler = { name: "echo", type: "shared", input, options: {} } as const;
@@ -22,7 +22,7 @@ function open(schema: object, once = true, normalizesKeys = () => true) {
   } as const;
   const mcp = mcpServicesOf([{ name: "echo", once, service, handler }]);
   const harness = new Harness({
-    environment: { mcp: { ...mcp, normalizesKeys }, requestBytesMax: 1_000_000 },
+    environment: { mcp: { ...mcp, allows }, requestBytesMax: 1_000_000 },
   });
   const { partitions } = harness;
   const kept = new Set<string>();
@@ -256,7 +256,7 @@ describe("with once", () => {
     ['{"either":"5"}', '{"either":5}'],
     ['{"limit":null}', "{}"],
     ['{"tags":{"a":null}}', '{"tags":{}}'],
-    ['{"__proto__":{"a":1}}', '{"__proto__":{"a":2}}'],
+    ['{"__proto__":{"a":1}}', '{"__proto__":{"a":2}}', ORDER.loose()],
     ['{"lines":[{"sku":"a"},{"sku":"b"}]}', '{"lines":[{"sku":"b"},{"sku":"a"}]}'],
     ['{"kind":"card"}', '{"kind":"cash"}', PAYMENT],
     ['{"a":null}', "{}", z.object({ a: z.string().nullable() })],
@@ -264,6 +264,47 @@ describe("with once", () => {
     const tool = open(schema);
 
     expect((await tool.call(one)).idempotencyKey).not.toBe((await tool.call(other)).idempotencyKey);
+  });
+
+  const [PLAIN, FIRST, SECOND] = ["", ',"id":"a"', ',"id":"b"'].map(
+    (more) => `{"city":"Oslo"${more}}`,
+  ) as [string, string, string];
+
+  test.each([
+    [FIRST, SECOND],
+    [PLAIN, FIRST],
+    [FIRST, PLAIN],
+  ])("%s is joined by %s, since the schema names no id", async (one, other) => {
+    const { call } = open(ADDRESS);
+    const first = await call(one);
+
+    expect(first.payload).toBe(one);
+    expect((await call(other)).idempotencyKey).toBe(first.idempotencyKey);
+    const elsewhere = await call(other.replace("Oslo", "Rome"));
+    expect(elsewhere.idempotencyKey).not.toBe(first.idempotencyKey);
+  });
+
+  test.each<[string, object]>([
+    ["a loose object", z.looseObject({ city: z.string() })],
+    ["no properties", { type: "object" }],
+    ["a pattern", { ...ADDRESS, patternProperties: { "^i": TEXT } }],
+    ["a required name", { ...ADDRESS, required: ["id"] }],
+    ["an open part", { ...ADDRESS, allOf: [{ additionalProperties: true }] }],
+    ["an open alternative", { type: "object", anyOf: [ADDRESS, { type: "object" }] }],
+  ])("with %s, another id makes another call", async (_, schema) => {
+    const { call } = open(schema);
+
+    expect((await call(FIRST)).idempotencyKey).not.toBe((await call(SECOND)).idempotencyKey);
+  });
+
+  test("a call with an id keeps the key of Stet 0.6 through the upgrade", async () => {
+    let isFinished = false;
+    const { call } = open(ADDRESS, true, (name) => isFinished || name !== "extended-tool-keys");
+    const { idempotencyKey } = await open({ type: "object" }).call(FIRST);
+
+    expect(await call(FIRST)).toMatchObject({ idempotencyKey });
+    isFinished = true;
+    expect(await call(FIRST)).toMatchObject({ idempotencyKey });
   });
 
   test("a repeat joins a call from before the upgrade, whose key is that of Stet 0.5", async () => {

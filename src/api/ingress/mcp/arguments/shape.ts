@@ -16,6 +16,8 @@ export interface Variant {
   readonly required: ReadonlySet<string>;
   /** The shape of the members that have no name in the schema. */
   readonly others: (() => Shape) | undefined;
+  /** Whether the schema gives a meaning to members beyond `members` and `required`. */
+  readonly isOpen: boolean;
   readonly item: ((index: number) => Shape) | undefined;
 }
 
@@ -25,6 +27,16 @@ export type Shape = readonly Variant[];
 /** Each value of a call is compared with each variant of its shape. */
 const VARIANTS_MAX = 64;
 const DEPTH_MAX = 64;
+const OPENING_KEYWORDS = [
+  "additionalProperties",
+  "patternProperties",
+  "unevaluatedProperties",
+  "propertyNames",
+  "dependencies",
+  "dependentSchemas",
+  "dependentRequired",
+  "if",
+];
 export const ANY: Shape = [
   {
     types: undefined,
@@ -33,6 +45,7 @@ export const ANY: Shape = [
     members: new Map(),
     required: new Set(),
     others: undefined,
+    isOpen: true,
     item: undefined,
   },
 ];
@@ -93,6 +106,14 @@ export function isOptional(shape: Shape, name: string): boolean {
   });
 }
 
+/** Returns the names of an object's members, or undefined if it may have any. */
+export function memberNamesOf(shape: Shape): ReadonlySet<string> | undefined {
+  const objects = shape.filter((variant) => hasType(variant, "object"));
+  const isOpen = objects.some(({ isOpen, members }) => isOpen || members.size === 0);
+  if (isOpen || objects.length === 0) return undefined;
+  return new Set(objects.flatMap(({ members, required }) => [...members.keys(), ...required]));
+}
+
 export function memberShapeOf(shape: Shape, name: string): Shape {
   return unite(shape.map(({ members, others }) => (members.get(name) ?? others)?.() ?? ANY));
 }
@@ -120,6 +141,7 @@ function variantOf(schema: JsonObject, read: (part: unknown) => Shape): Variant 
     members: new Map(members.map(([name, member]) => [name, () => read(member)])),
     required: new Set(listOf(schema["required"]) as string[]),
     others: isMap ? () => read(others) : undefined,
+    isOpen: OPENING_KEYWORDS.some((keyword) => schema[keyword]),
     item: (prefixItems ?? items) ? (index) => read(first[index] ?? items) : undefined,
   };
 }
@@ -139,6 +161,7 @@ function intersect(outer: Shape, inner: Shape): Shape {
     members: new Map([...a.members, ...b.members]),
     required: a.required.union(b.required),
     others: a.others ?? b.others,
+    isOpen: a.isOpen || b.isOpen,
     item: a.item ?? b.item,
   });
   return unite(outer.map((a) => inner.map((b) => both(a, b))));

@@ -5,7 +5,7 @@ import type { RegisteredTool } from "#runtime/schema/tools";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { isJsonObject, type JsonObject, parseExactly, printValue } from "./json-values.ts";
 import { essenceOf, repairInput } from "./normalize.ts";
-import { allowsType, fits, type Shape, shapeOf } from "./shape.ts";
+import { allowsType, fits, memberNamesOf, type Shape, shapeOf } from "./shape.ts";
 import { writeOut } from "./write-out.ts";
 
 interface Signature {
@@ -25,6 +25,8 @@ export interface ToolArguments {
   readonly earlierText: string;
   /** Returns a value that is equal for all spellings of these arguments. */
   essence(): unknown;
+  /** Returns the same without the input's unnamed members, unless the schema takes any member. */
+  readonly namedEssence?: (() => unknown) | undefined;
 }
 
 const KEY_BYTES_MAX = 1024;
@@ -106,14 +108,20 @@ export function readArguments(tool: RegisteredTool, body: Uint8Array): ToolArgum
   const input = repairInput(sent, shape, tool.once);
   const own = isWrapped ? findJsonValue(body, ["params", "arguments", "input"]) : text;
   const payload = input === sent && typeof own === "string" ? own : printValue(input, false);
-  const essence = () => {
-    const plain = essenceOf(input, shape);
+  const essence = (value = input) => {
+    const plain = essenceOf(value, shape);
     // The essence has the earlier form, so that most calls keep their key through an upgrade.
     return wasWrapped ? { ...(key !== undefined && { key }), input: plain } : plain;
   };
+  const known = tool.once && isJsonObject(input) ? memberNamesOf(shape) : undefined;
+  const namedEssence = known && (() => essence(pick(input as JsonObject, known)));
   const reformed = wasWrapped ? `{"input":${text}}` : printValue(sent, false);
   const earlierText = isWrapped === wasWrapped ? text : reformed;
-  return { key, payload: Buffer.from(payload), earlierText, essence };
+  return { key, payload: Buffer.from(payload), earlierText, essence, namedEssence };
+}
+
+function pick(object: JsonObject, names: ReadonlySet<string>): JsonObject {
+  return Object.fromEntries(Object.entries(object).filter(([name]) => names.has(name)));
 }
 
 function argumentsTextOf(body: Uint8Array): string {
