@@ -1,6 +1,7 @@
 /** Finds the idempotency key of a tool call, by which a repeat joins the first call. */
 import { JsonText } from "#base/json-text";
 import { deriveInvocationId, type InvocationTarget } from "#core/model/index";
+import { storedIdempotencyKey } from "#core/model/security/end-user-keys";
 import type { RegisteredTool } from "#runtime/schema/tools";
 import { readInvocationProgress } from "../http/stage.ts";
 import { printValue } from "./arguments/json-values.ts";
@@ -57,7 +58,7 @@ export async function findIdempotencyKey(
   const key = mcp.allows("normalized-tool-keys") ? newest : (earlier[0] ?? own);
   for (const idempotencyKey of new Set([...earlier, own, plain, extended])) {
     if (idempotencyKey === key) continue;
-    const stored = (environment.endUser?.keyPrefix ?? "") + idempotencyKey;
+    const stored = storedIdempotencyKey(idempotencyKey, environment.endUser?.keyPrefix);
     const id = deriveInvocationId({ target, idempotencyKey: stored });
     const found = id && (await readInvocationProgress(environment, id));
     if (!found) continue;
