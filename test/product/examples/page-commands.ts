@@ -14,7 +14,7 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
   [/^(npm|npx|podman|make dev|make packages)\b/, "make packages"],
   [/^make test\b/, "make test"],
   [
-    /^(make cluster\b|kill -9 |curl -s \S+5122\/metrics \| grep \^restate_num_active_partition_leaders)/,
+    /^(make cluster\b|kill -9 |curl -s \S+5122\/metrics \| grep \S+leaders)/,
     "test/integration/deploy/local-cluster.test.ts",
   ],
   [/^stet cluster provision/, "test/integration/deploy/local-cluster.test.ts"],

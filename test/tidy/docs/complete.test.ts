@@ -42,9 +42,13 @@ test("the index of the manual links to every page", () => {
 });
 
 test("each reference page has a link in its guide, or else in the index", () => {
-  const unlinked = readdirSync(join(ROOT, "docs/reference")).filter(
-    (name) => !read(pages.includes(name) ? name : "README.md").includes(`](reference/${name}`),
-  );
+  // A merged page stays for the links of earlier releases.
+  const isMerged = (name: string) => read(`reference/${name}`).includes("This page is now part of");
+  const unlinked = readdirSync(join(ROOT, "docs/reference"))
+    .filter((name) => !isMerged(name))
+    .filter(
+      (name) => !read(pages.includes(name) ? name : "README.md").includes(`](reference/${name}`),
+    );
 
   expect(unlinked).toEqual([]);
 });

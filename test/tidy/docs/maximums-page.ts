@@ -29,8 +29,8 @@ const JOURNALS = `The library has its own maximums for [a fan-out](fan-out.md#ma
 
 ## Journals
 
-A journal has no maximum; see [long loops](long-loops.md). The console, the admin API, tracing and
-the search for stalls read a long journal in pages of 1 MiB. These hold more of it at once:
+A journal has no maximum; see [long loops](../long-loops.md). The console, the admin API, tracing
+and the search for stalls read a long journal in pages of 1 MiB. These hold more of it at once:
 
 | what | holds |
 |---|---|

@@ -38,7 +38,7 @@ function rows(text: string): readonly Limit[] {
 }
 
 export const DEPLOYMENTS = rows(`
-JSON of all deployments, [as Stet counts it](deploying.md#remove-old-deployments)
+JSON of all deployments, [as Stet counts it](../deploying.md#remove-old-deployments)
   | ${SCHEMA}/registry-format.ts | PARTS_BYTES_MAX | ${FULL}
 running releases | ${SCHEMA}/release-changes.ts | RUNNING_RELEASES_MAX | ${FULL}
 changes of share in one release | ${SCHEMA}/release-changes.ts | CHANGES_MAX | ${FULL}

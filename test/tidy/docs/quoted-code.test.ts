@@ -45,13 +45,13 @@ test.each([
   expect(parts.filter((part) => !sources.includes(dense(part)))).toEqual([]);
 });
 
-test("docs/reference/web-apps.md lists only mounts that run", () => {
+test("docs/web-apps.md lists only mounts that run", () => {
   const apps = ["app.js", "fastapi_app.py", "urls.py"].map(
     (name) => `test/integration/mount/apps/${name}`,
   );
   const route = "docs/examples/shop-nextjs/app/api/stet/[...path]/route.ts";
   const sources = [...apps, route].map(read).join("\n");
-  const rows = [...read("docs/reference/web-apps.md").matchAll(/\| `([^`]+)` \| `stet dev/g)];
+  const rows = [...read("docs/web-apps.md").matchAll(/\| `([^`]+)` \| `stet dev/g)];
 
   expect(rows).toHaveLength(5);
   for (const [, line = ""] of rows) expect(sources).toContain(line);

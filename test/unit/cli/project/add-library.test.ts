@@ -259,7 +259,7 @@ test.each<[Files, string, string]>([
   [{ "pyproject.toml": 'project.dependencies = ["FastAPI[all]>=1"]' }, "FastAPI", "import stet"],
   [{ "requirements.txt": "-r base.txt", "manage.py": "" }, "Django", "into urls.py"],
 ])("an app with %j gets the manual's line for %s", (files, framework, text) => {
-  const manual = join(import.meta.dirname, "../../../../docs/reference/web-apps.md");
+  const manual = join(import.meta.dirname, "../../../../docs/web-apps.md");
   const row = new RegExp(`^\\| ${framework}[^|]*\\| \`(.*?)\` \\| \`(.*?)\` \\|`, "m");
   const [, line, command] = row.exec(readFileSync(manual, "utf8")) ?? [];
 
