@@ -85,6 +85,17 @@ test.each([
   expect((await status()).modifiedAtMs).toBe(START_MS + laterMs);
 });
 
+test.each([
+  [1, ["done"]],
+  [2, ["done"]],
+  [3, ["done", "attempt-failure-recorded"]],
+])("after the forwarded report 2, the number %i gives %j", async (sequence, effects) => {
+  const { report } = await start();
+  await report({ ...FORWARDED, sequence: 2 }, PIN);
+
+  expect(await report({ ...FORWARDED, sequence }, failed())).toEqual(effects);
+});
+
 test("a pinned call takes only the library's order from a later pin", async () => {
   const { report, status } = await start();
 
