@@ -9,7 +9,7 @@ import { Harness, JSON_TYPE } from "./support.ts";
 
 const ENDED = { result: { kind: "success", value: Buffer.from("1") } } as unknown;
 
-function open(schema: object, once = true, allows = (_feature: string) => true) {
+function open(schema: object, once = true, allows = (_feature: string) => true, ended = ENDED) {
   const jsonSchema = schema instanceof z.ZodType ? z.toJSONSchema(schema, { io: "input" }) : schema;
   const input = { contentType: "application/json", jsonSchema };
   const handler = { name: "echo", type: "shared", input, options: {} } as const;
@@ -28,7 +28,7 @@ function open(schema: object, once = true, allows = (_feature: string) => true) 
   const kept = new Set<string>();
   partitions.progress = async ({ invocationId }) => {
     if (partitions.requests.length > 0) kept.add(partitions.lastInvocation.id);
-    return kept.has(invocationId) ? (ENDED as InvocationProgress) : undefined;
+    return kept.has(invocationId) ? (ended as InvocationProgress) : undefined;
   };
   const send = async (method: string, params: string) => {
     const body = `{"jsonrpc":"2.0","id":1,"method":"${method}","params":${params}}`;
@@ -259,6 +259,7 @@ describe("with once", () => {
     ['{"__proto__":{"a":1}}', '{"__proto__":{"a":2}}', ORDER.loose()],
     ['{"lines":[{"sku":"a"},{"sku":"b"}]}', '{"lines":[{"sku":"b"},{"sku":"a"}]}'],
     ['{"kind":"card"}', '{"kind":"cash"}', PAYMENT],
+    ['{"input":"Oslo"}', '{"input":"Rome"}', { anyOf: [ADDRESS, TEXT] }],
     ['{"a":null}', "{}", z.object({ a: z.string().nullable() })],
   ])("%s and %s are two calls", async (one, other, schema = ORDER) => {
     const tool = open(schema);
@@ -295,6 +296,16 @@ describe("with once", () => {
     const { call } = open(schema);
 
     expect((await call(FIRST)).idempotencyKey).not.toBe((await call(SECOND)).idempotencyKey);
+  });
+
+  test("a call with an id gets the refusal of the plain call, but not the reverse", async () => {
+    const refused = { ...(ENDED as object), state: "completed", failure: { code: 400 } };
+    const joins = async (one: string, other: string) => {
+      const { call } = open(ADDRESS, true, () => true, refused);
+      return (await call(one)).idempotencyKey === (await call(other)).idempotencyKey;
+    };
+
+    expect([await joins(PLAIN, FIRST), await joins(FIRST, PLAIN)]).toEqual([true, false]);
   });
 
   test("a call with an id keeps the key of Stet 0.6 through the upgrade", async () => {
