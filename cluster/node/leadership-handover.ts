@@ -140,7 +140,7 @@ export class LeadershipHandover {
       return vitals?.declines !== true && vitals?.unfitness === undefined;
     }
     const theirs = report.replicas.find(({ partitionId }) => partitionId === replica.partitionId);
-    return nodeCanLead(report) && theirs?.isStopped !== true;
+    return nodeCanLead(report) && theirs?.isStopped !== true && theirs?.isRestoring !== true;
   }
 
   /** Returns the live voters on other nodes, if this replica leads. */

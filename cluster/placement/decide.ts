@@ -13,6 +13,7 @@ import {
   holdsMetadataVote,
   type LeaderReport,
   leaderReportsByPartition,
+  type MemberReport,
   type NodeReport,
   nodeCanLead,
   observedGroupOf,
@@ -191,16 +192,33 @@ function planTransfers(
       followerNodes,
       pinnedNode: partition.pinnedNode,
       isFrozen: partition.isLeadershipFrozen,
+      isSendingSnapshot: leader.members.some(getsSnapshot),
     });
   }
+  const copying = findCopyingNodes(input.reports, leaders);
   const nodes = input.nodes.nodes
     .map((record) => ({ record, health: input.health(record.nodeId) }))
     .filter(({ health }) => health.isAlive)
     .map(({ record, health }) => {
       const isDraining = record.workerState !== "active" || record.storageState === "gone";
       const isBack = health.sinceMs >= input.settings.returnCooldownMs;
-      const isTarget = !isDraining && isBack && fit.has(record.nodeId);
+      const isTarget =
+        !isDraining && isBack && fit.has(record.nodeId) && !copying.has(record.nodeId);
       return { nodeId: record.nodeId, machine: machineOf(record), isDraining, isTarget };
     });
   return planLeaderTransfers({ partitions, nodes, isBalancing: input.isBalancing });
+}
+
+/** Finds the nodes that receive or install a snapshot. They would answer calls slowly. */
+function findCopyingNodes(
+  reports: readonly NodeReport[],
+  leaders: ReadonlyMap<number, LeaderReport>,
+): ReadonlySet<number | undefined> {
+  const receiving = [...leaders.values()].flatMap(({ members }) => members.filter(getsSnapshot));
+  const installing = reports.filter(({ replicas }) => replicas.some((each) => each.isRestoring));
+  return new Set([...receiving, ...installing].map(({ nodeId }) => nodeId));
+}
+
+function getsSnapshot({ state }: MemberReport): boolean {
+  return state === "snapshot";
 }

@@ -6,6 +6,8 @@ export interface PartitionLeadership {
   readonly followerNodes: readonly number[];
   readonly pinnedNode: number | undefined;
   readonly isFrozen: boolean;
+  /** Balancing leaves such a leader alone, since the next one would begin the snapshot again. */
+  readonly isSendingSnapshot?: boolean;
 }
 
 /** A live node, as the leader balancer sees it. */
@@ -17,8 +19,8 @@ export interface LeaderBalancingNode {
    */
   readonly machine: string;
   /**
-   * True if balancing may move leaders here: the node can lead, is not draining, and has not just
-   * come back.
+   * True if balancing may move leaders here: the node can lead, is not draining, gets no snapshot,
+   * and has not just come back.
    */
   readonly isTarget: boolean;
   /** True if the node must transfer all its leaderships away. */
@@ -83,7 +85,8 @@ export function planLeaderTransfers({
   if (!isBalancing) return transfers;
   const machines = new Map(nodes.map(({ nodeId, machine }) => [nodeId, machine]));
   const free = movable.filter(
-    ({ partitionId, pinnedNode }) => pinnedNode === undefined && !moved.has(partitionId),
+    ({ partitionId, pinnedNode, isSendingSnapshot }) =>
+      pinnedNode === undefined && !isSendingSnapshot && !moved.has(partitionId),
   );
   balance({ partitions: free, targets, machines, counts, move });
   return transfers;

@@ -7,8 +7,8 @@ import { partitionMetadataCodec } from "../metadata/partition-metadata.ts";
 import type { ImageBlock } from "./image-blocks.ts";
 import { readImageRows } from "./partition-image.ts";
 
-/** A restore writes its rows in batches of about this many bytes. */
-const BATCH_BYTES = 1024 * 1024;
+/** A restore writes batches of about this size. Each holds up the node's calls while it is read. */
+const BATCH_BYTES = 256 * 1024;
 
 /**
  * Replaces the tables of a partition with an image, and resolves when that is durable.

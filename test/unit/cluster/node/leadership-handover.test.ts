@@ -106,6 +106,7 @@ test.each<[Situation, number | undefined]>([
   [{ report: { storageState: "damaged" } }, 3],
   [{ report: { vitals: UNFIT } }, 3],
   [{ report: { replicas: [{ partitionId: 1, isStopped: true }] } }, 3],
+  [{ report: { replicas: [{ partitionId: 1, isRestoring: true }] } }, 3],
   [{ report: { replicas: [{ partitionId: 0, isStopped: true }] } }, 2],
   [{ fitness: UNFIT, report: { isStopping: true } }, 3],
   [{ fitness: UNFIT, report: { isStopping: true }, vitals: {} }, 2],

@@ -213,6 +213,23 @@ describe("the controller", () => {
     expect(elsewhere.map(({ toNode }) => toNode)).toEqual([3, 3, 3]);
   });
 
+  test.each([
+    ["nothing is copied", {}, { partitionId: 0, toNode: 2 }],
+    ["node 2 installs a snapshot", { installs: true }, { partitionId: 0, toNode: 3 }],
+    ["partition 0 sends node 2 a snapshot", { receives: true }, { partitionId: 1, toNode: 3 }],
+  ])("balances while %s", (_, given: { installs?: boolean; receives?: boolean }, transfer) => {
+    const table = { ...firstTable(), version: 1 };
+    const reports = reportsOf(table, [1, 1, 1]);
+    const replicasOf = (id: number) => reports.find(({ nodeId }) => nodeId === id)?.replicas;
+    const member = replicasOf(1)?.[0]?.members.find(({ nodeId }) => nodeId === 2);
+    if (given.installs) Object.assign(replicasOf(2)?.[2] ?? {}, { isRestoring: true });
+    if (given.receives) Object.assign(member ?? {}, { state: "snapshot" });
+
+    const { transfers } = decidePlacement(input({ table, reports, isBalancing: true }));
+
+    expect(transfers).toMatchObject([transfer]);
+  });
+
   test("believes the leader of the higher term", () => {
     const table = { ...firstTable(), version: 1 };
     const reports = reportsOf(table, [1, 1, 1]);
