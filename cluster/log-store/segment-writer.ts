@@ -45,7 +45,7 @@ const FRESH_SPACE_BYTES = 1024 * 1024;
  * Each segment is this many times larger than the previous one, up to the full size, so that a new
  * node uses little disk space.
  */
-const GROWTH = 4;
+const GROWTH = 2;
 /**
  * A batch larger than this gets a separate segment, which leaves the preallocated segment for later
  * batches.

@@ -372,7 +372,7 @@ describe("the disk that the log takes", () => {
 
     for (let i = 0; i < 40; i++) await log.append(1, ["x".repeat(MIB / 4)]);
     const [first = 0, ...later] = disk.preallocated;
-    expect(first).toBeLessThan(5 * MIB);
+    expect(first).toBeLessThan(3 * MIB);
     expect(later.every((bytes) => bytes > first && bytes <= 64 * MIB)).toBe(true);
     await log.store.close();
   });
