@@ -1,8 +1,8 @@
 import { SYNC_MS_MIN } from "./judge-fitness.ts";
 
 /** The typical duration of a write is the median of the seconds with writes, among this many. */
-const WINDOW_SECONDS = 12;
-const SECONDS_MIN = 6;
+const WINDOW_SECONDS = 8;
+const SECONDS_MIN = 4;
 /** A larger write is slow on a sound disk too. */
 const WRITE_BYTES_MAX = 256 * 1024;
 

@@ -27,17 +27,17 @@ test("the meter does not take a pause of the process for a hung write", () => {
 
 /** Each word is a second, with the durations of its writes. A "!" marks a lack of CPU. */
 test.each([
-  ["9 9 9 9 9", undefined],
+  ["9 9 9", undefined],
   ["60 10 50 20 40 30.4", 30],
   ["60 10 50 20 40 30 70", 40],
   ["1 1 90,5,80 9 9 9", 5],
-  ["9 9 9 9 9 9 - - - - - -", 9],
-  ["9 9 9 9 9 9 - - - - - - -", undefined],
-  ["3000 3000", 3_000],
-  ["2999 2999", undefined],
+  ["9 9 9 9 - - - -", 9],
+  ["9 9 9 9 - - - - -", undefined],
+  ["2000 2000", 2_000],
+  ["1999 1999", undefined],
   ["9000", undefined],
-  ["9 9 9 9 9 49!", 9],
-  ["9 9 9 9 9 50!", undefined],
+  ["9 9 9 49!", 9],
+  ["9 9 9 50!", undefined],
 ])("the seconds %s have a typical write of %s ms", (seconds, syncMs) => {
   const meter = new DiskMeter();
 
@@ -51,10 +51,10 @@ test.each([
 
 test.each([
   ["199", 0],
-  ["200", 12],
+  ["200", 8],
   ["9 200", 0],
   ["probe 200", 0],
-  ["probe 200 200", 12],
+  ["probe 200 200", 8],
 ])("the writes %s leave a doubt for %i s", (writes, seconds) => {
   const meter = new DiskMeter();
   for (const write of writes.split(" ")) {
