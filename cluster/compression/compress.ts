@@ -9,7 +9,7 @@ import {
 } from "#base/compressed-header";
 import { COMPRESSED_BYTES_MIN, findPayloads } from "./find-payloads.ts";
 import { FrameCache } from "./frame-cache.ts";
-import { compressFrame, decompressFrame, frameBytesMax } from "./zstd.ts";
+import { compressFrame, createPoolCompressor, decompressFrame, frameBytesMax } from "./zstd.ts";
 
 const MEBIBYTE = 1024 * 1024;
 /** Larger values stay as they are, since they would block the event loop for more than 0.1 s. */
@@ -27,13 +27,18 @@ const NOTHING = new Uint8Array(0);
 
 let workspace: ReturnType<typeof createWorkspace> | undefined;
 const seen = new Uint8Array(256);
+/** `precompress` has yet to finish so many bytes, and this promise resolves when it has. */
+let pendingBytes = 0;
+let lastPending = Promise.resolve();
 
 /** A process that never meets a large value allocates none of this. */
 function createWorkspace() {
   return {
     cache: new FrameCache(CACHE_BYTES),
     frame: new Uint8Array(frameBytesMax(BLOCK_BYTES)),
+    // `ByteWriter.finish` would return a larger buffer itself, instead of a copy.
     output: new Uint8Array(BLOCK_BYTES),
+    compressInPool: createPoolCompressor(BLOCK_BYTES),
   };
 }
 
@@ -47,29 +52,55 @@ export function forgetFrames(): void {
  * @param prefix precedes the result. Remove it before you decompress.
  */
 export function compress(plain: Uint8Array, prefix: Uint8Array = NOTHING): Uint8Array | undefined {
-  if (plain.length < COMPRESSED_BYTES_MIN || plain.length > COMPRESSED_BYTES_MAX) return undefined;
-  if (looksRandom(plain)) return undefined;
+  if (!mayShrink(plain)) return undefined;
   workspace ??= createWorkspace();
   const writer = new ByteWriter(workspace.output);
   writer.writeRaw(prefix);
   writer.reserveView(COMPRESSED_HEADER_BYTES);
   let position = 0;
-  for (const [first, end] of findPayloads(plain)) {
-    for (let start = first; start < end; start += BLOCK_BYTES) {
-      const block = plain.subarray(start, Math.min(start + BLOCK_BYTES, end));
-      const frame = frameOf(block, workspace);
-      if (frame.length === 0) continue;
-      writer.writeBytes(plain.subarray(position, start));
-      writer.writeVarint(block.length);
-      writer.writeBytes(frame);
-      position = start + block.length;
-    }
+  for (const block of blocksOf(plain)) {
+    const frame = frameOf(block, workspace);
+    if (frame.length === 0) continue;
+    const start = block.byteOffset - plain.byteOffset;
+    writer.writeBytes(plain.subarray(position, start));
+    writer.writeVarint(block.length);
+    writer.writeBytes(frame);
+    position = start + block.length;
   }
   if (writer.length + plain.length - position > plain.length * RATIO_MAX) return undefined;
   writer.writeBytes(plain.subarray(position));
   const result = writer.finish();
   writeCompressedHeader(result.subarray(prefix.length), plain.length);
   return result;
+}
+
+/**
+ * Compresses a payload in the thread pool, so that a `compress` soon afterwards finds its frames in
+ * the cache. Returns undefined if there is nothing to wait for. The promise never rejects, and the
+ * payload must not change meanwhile.
+ */
+export function precompress(payload: Uint8Array): Promise<void> | undefined {
+  const { length } = payload;
+  if (length <= BLOCK_BYTES || pendingBytes + length > CACHE_BYTES) return undefined;
+  if (!mayShrink(payload)) return undefined;
+  pendingBytes += length;
+  const release = (): void => {
+    pendingBytes -= length;
+  };
+  // Payloads take turns, since the log and the store need the pool too. After a failure, `compress`
+  // makes the missing frames.
+  lastPending = lastPending.then(() => cacheFrames(payload)).then(release, release);
+  return lastPending;
+}
+
+async function cacheFrames(payload: Uint8Array): Promise<void> {
+  workspace ??= createWorkspace();
+  const { cache, compressInPool } = workspace;
+  for (const block of blocksOf(payload)) {
+    const hash = cache.hashOf(block);
+    if (cache.get(hash) !== undefined) continue;
+    cache.add(hash, ifShrunk(await compressInPool(block), block));
+  }
 }
 
 /**
@@ -107,10 +138,26 @@ function frameOf(block: Uint8Array, { cache, frame: target }: NonNullable<typeof
   const hash = cache.hashOf(block);
   const known = cache.get(hash);
   if (known !== undefined) return known;
-  const length = compressFrame(block, target);
-  const frame = length > block.length * RATIO_MAX ? NOTHING : target.subarray(0, length);
+  const frame = ifShrunk(target.subarray(0, compressFrame(block, target)), block);
   cache.add(hash, frame);
   return frame;
+}
+
+function ifShrunk(frame: Uint8Array, block: Uint8Array): Uint8Array {
+  return frame.length > block.length * RATIO_MAX ? NOTHING : frame;
+}
+
+function* blocksOf(plain: Uint8Array): Generator<Uint8Array> {
+  for (const [first, end] of findPayloads(plain)) {
+    for (let start = first; start < end; start += BLOCK_BYTES) {
+      yield plain.subarray(start, Math.min(start + BLOCK_BYTES, end));
+    }
+  }
+}
+
+function mayShrink(plain: Uint8Array): boolean {
+  const { length } = plain;
+  return length >= COMPRESSED_BYTES_MIN && length <= COMPRESSED_BYTES_MAX && !looksRandom(plain);
 }
 
 /** Recognizes images, archives and ciphertext by a sample, so that they cost next to nothing. */

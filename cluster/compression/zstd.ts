@@ -11,6 +11,7 @@ import {
   zstdCompressSync,
   zstdDecompressSync,
 } from "node:zlib";
+import { assert } from "#base/assert";
 import { WireFormatError } from "#base/byte-reader";
 
 type BufferRange = [bytes: Uint8Array, offset: number, length: number];
@@ -21,6 +22,8 @@ interface NativeStream extends ZstdCompress {
   };
   /** Holds the bytes that the last call has left of its target and of its source. */
   readonly _writeState?: Uint32Array;
+  /** The stream writes its next output at this position of its buffer. */
+  _outOffset?: number;
 }
 
 /** Transforms one whole frame, and returns the length of the result. */
@@ -55,6 +58,31 @@ export const compressFrame = createTransform(
   () => createZstdCompress(OPTIONS),
   (source) => zstdCompressSync(source, OPTIONS),
 );
+
+/**
+ * Returns a function that makes one frame at a time in the thread pool. Its result is a view that
+ * is valid until the next call.
+ */
+export function createPoolCompressor(sourceBytesMax: number) {
+  const chunkSize = frameBytesMax(sourceBytesMax);
+  let stream: NativeStream | undefined;
+  return async (source: Uint8Array): Promise<Uint8Array> => {
+    const own: NativeStream =
+      stream ?? createZstdCompress({ ...OPTIONS, chunkSize, flush: constants.ZSTD_e_end });
+    // Only a stream that has made a whole frame is used again.
+    stream = undefined;
+    own._outOffset = 0;
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const chunks: Uint8Array[] = [];
+    const collect = (chunk: Uint8Array) => chunks.push(chunk);
+    own.on("data", collect).on("error", reject);
+    own.write(source, (error) => (error ? reject(error) : resolve()));
+    await promise;
+    assert(chunks.length === 1, "a frame fits into one chunk");
+    stream = own.off("data", collect).off("error", reject);
+    return chunks[0] as Uint8Array;
+  };
+}
 
 export function frameBytesMax(plainBytes: number): number {
   return plainBytes + (plainBytes >> 7) + 128;

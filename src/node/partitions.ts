@@ -292,6 +292,7 @@ export class NodePartitions {
       metrics: partitionMetrics(metrics, createLimitRefusalRecorder(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
       builtIn: this.builtIn,
+      precompress: world.precompress,
       onMessageDropped: ({ service, targetId, tenant }) => {
         const other = tenant === undefined ? "the backend" : "an end user without a scope";
         const sender = scopeOfTenant(tenant) ? `the tenant ${tenant}` : other;

@@ -4,6 +4,7 @@ import process from "node:process";
 import { syncDirectory } from "#async/sync-directory";
 import { systemScheduler } from "#async/timers";
 import { systemClock, systemRandom } from "#cluster";
+import { precompress } from "#compression";
 import { openRocksDbEngine } from "#engine";
 import { CrashSuspects, createTransport } from "#runtime/invoker/index";
 import { createProcessReader } from "./health/process-conditions.ts";
@@ -42,6 +43,7 @@ export const systemWorld: NodeWorld = {
   openSuspects: (folder) => new CrashSuspects(folder),
   connect: createTransport,
   watchProcess: createProcessReader,
+  precompress,
   openPorts: (options) => new SystemPorts(options),
   end: () => process.exit(1),
 };

@@ -7,6 +7,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { ClusterOptions, NodeTransport, StoreRepairOptions, ToolCallAuditor } from "#cluster";
+import type { precompress } from "#compression";
 import type { KafkaEnvironment } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
@@ -52,6 +53,8 @@ export interface NodeWorld {
   readonly connect: typeof createTransport;
   /** Creates a function that reads the process's usage of the machine's resources. */
   readonly watchProcess: typeof createProcessReader;
+  /** Compresses a payload in the thread pool. */
+  readonly precompress: typeof precompress;
   /** Creates the ports, without opening any. */
   openPorts(options: NodePortsOptions): NodePorts;
   /** Replaces the process by a new run of the program. It returns only if it cannot. */

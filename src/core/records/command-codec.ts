@@ -358,7 +358,7 @@ const recordCodec: Codec<LogRecord> = message<LogRecord>({
  */
 const SPARE_BYTES = 4 * 1024;
 /** Records up to this size are encoded into one reused buffer before they are compressed. */
-const SCRATCH_BYTES = 2 * 1024 * 1024;
+const SCRATCH_BYTES = 8 * 1024 * 1024;
 let scratch: Uint8Array | undefined;
 
 /**

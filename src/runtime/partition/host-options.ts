@@ -13,7 +13,7 @@ import type { PartitionMetrics } from "./partition-metrics.ts";
 import type { PartitionPeers } from "./routing/partition-router.ts";
 
 export interface PartitionHostOptions
-  extends Pick<LeaderServices, "tracer" | "builtIn" | "onMessageDropped"> {
+  extends Pick<LeaderServices, "tracer" | "builtIn" | "onMessageDropped" | "precompress"> {
   readonly engine: KeyValueEngine;
   readonly clock: Clock;
   readonly scheduler: Scheduler;

@@ -166,6 +166,7 @@ export class PartitionProcessor implements StateMachine {
   /** True while a report of one of this replica's attempts is on its way into the log. */
   get hasUnappliedReports(): boolean {
     const isReport = ({ record }: Proposed) => record.command.kind === "attempt-event";
+    if (this.#leader?.hasWaitingReports) return true;
     return this.carried.hasReports || this.#proposed.some(isReport);
   }
 

@@ -395,6 +395,7 @@ export class SimServer {
       openSuspects: () => undefined,
       connect: () => deployment.transport(process, this.machine),
       watchProcess: () => async () => IDLE_PROCESS,
+      precompress: () => new Promise((resolve) => process.scheduler.after(20, resolve)),
       openPorts: () => run.ports,
       end: (error) => this.#end(run, error),
     };

@@ -14,6 +14,7 @@ import type { InheritedAttempt, StoredAttemptInput } from "./attempt-input.ts";
 import type { CarriedAttempts } from "./carried-attempts.ts";
 import { adaptEventsToFormat } from "./event-format.ts";
 import type { LeaderTaskContext } from "./leader-task.ts";
+import { precompressCommand } from "./precompression.ts";
 import type { ProposalBacklog } from "./proposal-backlog.ts";
 
 export type AttemptReport = CommandOf<"attempt-event">;
@@ -39,6 +40,7 @@ export class AttemptReports {
   readonly #leadership: number;
   #sequence = 0;
   #unnumberedCount = 0;
+  #waitingCount = 0;
   /** Takes the reports once the leadership has ended, unless its attempts end with it. */
   #carried: CarriedAttempts | undefined;
 
@@ -51,6 +53,11 @@ export class AttemptReports {
   /** False while a report without a number is unapplied: nobody could tell whether it was lost. */
   get mayForward(): boolean {
     return this.#areNumbered && this.#unnumberedCount === 0;
+  }
+
+  /** True while a report waits to be proposed. */
+  get areWaiting(): boolean {
+    return this.#waitingCount > 0;
   }
 
   /** True once all nodes can apply numbered reports. */
@@ -132,20 +139,26 @@ export class AttemptReports {
   #propose(command: AttemptReport, onApplied: () => void): void {
     const { invocationId: sender } = command;
     const context = this.#context;
-    if (!this.#backlog.holds(sender) && context.propose(command, onApplied)) return;
+    const ready = precompressCommand(command, context.services);
+    if (!ready && !this.#backlog.holds(sender) && context.propose(command, onApplied)) return;
     // Apply backpressure: the invoker reads less from deployments while many bytes of reports wait.
     const { invoker } = context.services;
     const bytes = payloadBytesOf(command);
     invoker.holdReports(bytes);
+    this.#waitingCount++;
+    const release = () => {
+      this.#waitingCount--;
+      invoker.releaseReports(bytes);
+    };
     const propose = () => {
       const isProposed = context.propose(command, onApplied);
-      if (isProposed) invoker.releaseReports(bytes);
+      if (isProposed) release();
       return isProposed;
     };
     const drop = () => {
-      invoker.releaseReports(bytes);
+      release();
       this.#carried?.forward(command);
     };
-    this.#backlog.push({ sender, bytes, propose, drop });
+    this.#backlog.push({ sender, bytes, ready, propose, drop });
   }
 }

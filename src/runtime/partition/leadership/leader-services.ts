@@ -39,6 +39,8 @@ export interface LeaderServices {
   readonly tracer?: PartitionTracer | undefined;
   /** Notifies the readers that subscribe to changed invocations. */
   readonly changes: InvocationNotifier;
+  /** See `precompress` in `#compression`. Without it, the event loop compresses everything. */
+  precompress?(payload: Uint8Array): Promise<void> | undefined;
   /** Memory budget for large requests that wait for space in the log. */
   readonly waitingRequests: ByteBudget;
   /** Memory budget for outbox messages to other partitions. */

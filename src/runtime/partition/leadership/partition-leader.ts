@@ -50,6 +50,7 @@ import type { LeaderTask, LeaderTaskContext } from "./leader-task.ts";
 import type { DeliveryCallbacks, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PausedServices, UnusedLimitGrants } from "./paused-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
+import { precompressCommand } from "./precompression.ts";
 import { LARGE_PROPOSAL_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
 import {
   type AttemptRecoveryContext,
@@ -288,6 +289,10 @@ export class PartitionLeader implements InvokerHost {
     this.#proposeInTurn(`partition ${command.producer}`, command, propose, onLost);
   }
 
+  get hasWaitingReports(): boolean {
+    return this.#reports.areWaiting;
+  }
+
   get outbox(): Pick<OutboxShuffle, "whenDelivered"> {
     return this.#outbox;
   }
@@ -481,10 +486,12 @@ export class PartitionLeader implements InvokerHost {
     const { requestId, reply } = this.#replies.register();
     const requested = command({ requestId, deduplicationId });
     const onApplied = waitMs === undefined ? undefined : () => this.#acceptAfter(waitMs, requestId);
-    const result = this.#options.propose(requested, onApplied);
+    const ready = precompressCommand(requested, this.#options.services);
+    const isQueued = ready !== undefined && this.#queue(requested, requestId, onApplied, ready);
+    const result = isQueued ? "accepted" : this.#options.propose(requested, onApplied);
     const isTaken =
       result === "accepted" ||
-      (result === "overloaded" && this.#waitForCapacity(requested, requestId, onApplied));
+      (result === "overloaded" && this.#queue(requested, requestId, onApplied));
     if (isTaken) {
       caller?.onAbandoned(() => this.#replies.refuse(requestId, requestAbortedError()));
       return reply;
@@ -501,11 +508,11 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /**
-   * Queues a large request that the log refused because its buffer is full. Returns false if too
+   * Queues a large request until it is compressed and the log has space. Returns false if too
    * much is queued already, or if the request is small: a small one is refused only when there are
    * too many requests.
    */
-  #waitForCapacity(requested: Command, requestId: RequestId, onApplied?: () => void): boolean {
+  #queue(requested: Command, requestId: RequestId, onApplied?: () => void, ready?: Promise<void>) {
     const { waitingRequests } = this.#options.services;
     // Clear `isFresh`, which claims that the invocation cannot exist yet. A retry of this request
     // may reach the log while this copy waits.
@@ -520,7 +527,7 @@ export class PartitionLeader implements InvokerHost {
       return true;
     };
     const drop = () => waitingRequests.release(bytes);
-    this.#backlog.push({ sender: `request ${requestId.sequence}`, bytes, propose, drop });
+    this.#backlog.push({ sender: `request ${requestId.sequence}`, bytes, ready, propose, drop });
     return true;
   }
 

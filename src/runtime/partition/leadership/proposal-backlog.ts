@@ -6,6 +6,8 @@ export interface WaitingProposal {
   readonly sender: string;
   /** Approximate payload size. */
   readonly bytes: number;
+  /** The proposal, and those of its sender behind it, also wait for this. It never rejects. */
+  readonly ready?: Promise<void> | undefined;
   /** Tries to propose. Returns false if the log is still full. */
   propose(): boolean;
   /** Called instead of `propose` if leadership ends first. */
@@ -19,7 +21,8 @@ export interface WaitingProposal {
 export const LARGE_PROPOSAL_BYTES = 32 * 1024;
 
 /**
- * Queues the proposals that the log has refused because it was full.
+ * Queues the proposals that the log has refused because it was full, and those that are still
+ * being compressed.
  *
  * Senders are served round-robin, so a sender with many proposals does not starve the rest. Senders
  * whose next proposal is large wait in a separate rotation.
@@ -38,7 +41,7 @@ export class ProposalBacklog implements WatchedQueue {
   }
 
   get hasLostWakeUp(): boolean {
-    return this.#count > 0 && !this.#mayHoldBack();
+    return this.#small.size + this.#large.size > 0 && !this.#mayHoldBack();
   }
 
   /** True if the sender has queued proposals, behind which its later proposals must queue. */
@@ -95,8 +98,14 @@ export class ProposalBacklog implements WatchedQueue {
     for (const queue of queues) for (const proposal of queue) proposal.drop?.();
   }
 
-  /** Puts a sender at the end of the rotation for small or for large proposals. */
-  #queue(sender: string, { bytes }: WaitingProposal): void {
-    (bytes > LARGE_PROPOSAL_BYTES ? this.#large : this.#small).add(sender);
+  /** Puts a sender at the end of a rotation, once its next proposal is ready. */
+  #queue(sender: string, next: WaitingProposal): void {
+    const turns = next.bytes > LARGE_PROPOSAL_BYTES ? this.#large : this.#small;
+    if (next.ready === undefined) turns.add(sender);
+    void next.ready?.then(() => {
+      if (this.#queues.get(sender)?.[0] !== next) return;
+      turns.add(sender);
+      this.wake();
+    });
   }
 }

@@ -4,10 +4,10 @@ import { PassThrough } from "node:stream";
 import { constants, type ZstdCompress, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import fc from "fast-check";
 import protobuf from "protobufjs";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { WireFormatError } from "#base/byte-reader";
 import { isCompressed, uncompressedLength } from "#base/compressed-header";
-import { compress, decompress, forgetFrames } from "#compression";
+import { compress, decompress, forgetFrames, precompress } from "#compression";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import { invoke, local } from "#fixtures/partition-commands";
 import { jsonBytes } from "#fixtures/real-work/records";
@@ -35,6 +35,39 @@ test("small, random and huge values stay as they are", () => {
   const values = [TEXT.subarray(0, 8_191), randomBytes(100_000), Buffer.alloc(16 * MEBIBYTE + 1)];
 
   expect(values.map((value) => compress(value)?.length)).toEqual([undefined, undefined, undefined]);
+});
+
+test.each([0.1, 2, 4, 12])("the next value leaves a result of %f MiB intact", (size) => {
+  const plain = Buffer.alloc(Math.round(size * MEBIBYTE), TEXT);
+  const stored = compress(plain) ?? expect.unreachable();
+
+  compress(TEXT.subarray(1));
+
+  expect(plain.equals(decompress(stored))).toBe(true);
+});
+
+test("records take the frames that the thread pool has made", async () => {
+  const payloads = [TEXT.subarray(2), TEXT.subarray(3, MEBIBYTE + 4), Buffer.alloc(8e6, "ab")];
+  const records = payloads.map((payload) => Buffer.from(fieldOf(fieldOf(payload))));
+  await Promise.all(payloads.map(precompress));
+  const addFrame = vi.spyOn(FrameCache.prototype, "add");
+  onTestFinished(() => addFrame.mockRestore());
+
+  const stored = records.map(compressed);
+
+  expect(addFrame.mock.calls.length).toBe(0);
+  expect(Buffer.concat(stored.map(decompress)).equals(Buffer.concat(records))).toBe(true);
+});
+
+test("the thread pool takes neither small nor random payloads, and 16 MiB at a time", async () => {
+  const half = Buffer.alloc(8 * MEBIBYTE, "c");
+  const payloads = [TEXT.subarray(0, MEBIBYTE), randomBytes(2 * MEBIBYTE), half, half, TEXT];
+
+  for (const _ of ["first", "again"]) {
+    const started = payloads.map(precompress);
+    expect(started.map(Boolean)).toEqual([false, false, true, true, false]);
+    await Promise.all(started);
+  }
 });
 
 test("ciphertext loses its padding", () => {

@@ -56,6 +56,27 @@ describe("proposals that wait for room", () => {
     expect(proposed).toEqual(["b1", "a1", "a2"]);
   });
 
+  test.each([
+    [false, ["b1", "a1", "a2"]],
+    [true, ["b1"]],
+  ])("keep their order while one is compressed; leadership ends: %s", async (ends, expected) => {
+    const { promise: ready, resolve } = Promise.withResolvers<void>();
+    room = { small: 9, large: 9 };
+    queue.push({ sender: "a", bytes: 4e6, ready, propose: () => proposed.push("a1") > 0 });
+    push("a", "a2", "small");
+    push("b", "b1", "large");
+    queue.wake();
+    expect([proposed, queue.hasLostWakeUp]).toEqual([["b1"], false]);
+
+    if (ends) queue.clear();
+    resolve();
+    await ready;
+
+    expect(proposed).toEqual(expected);
+    push("c", "c1", "small");
+    expect([queue.holds("a"), queue.holds("c")]).toEqual([false, true]);
+  });
+
   test("are dropped when leadership ends", () => {
     const dropped: string[] = [];
     push("a", "a1", "large", () => dropped.push("a1"));
