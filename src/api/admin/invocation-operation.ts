@@ -150,6 +150,7 @@ type RestartRefusal = Extract<
   OperationRefusal,
   {
     readonly kind:
+      | "already-restarted"
       | "input-not-available"
       | "unsupported-restart"
       | "scope-required"
@@ -164,6 +165,8 @@ function refusedRestart(
 ): InvocationOperationOutcome {
   const subject = `The invocation '${invocationId}'`;
   switch (reason.kind) {
+    case "already-restarted":
+      return refused("INVOCATION_ALREADY_RESTARTED", `${subject} was restarted already`);
     case "input-not-available":
       return failed("INPUT_NOT_RETAINED", {
         single:

@@ -295,6 +295,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   // no table shows them to users.
   state: ["text", "A word of STATES", (row) => row.state, INVOCATION_STATES],
   answered_by: ["text", "Run of its group whose result it has taken", (row) => row.answeredBy],
+  superseded_by: ["text", "Restart that has taken over its work", (row) => row.supersededBy],
   journal_bytes: ["uint64", "Size of the journal, if it is known", (row) => row.journalBytes],
   failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],
   holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKeyLock],

@@ -10,7 +10,9 @@ import type { InvocationView } from "./views.ts";
  * Looks up which other invocation, if any, provided a call's result. Resolves with undefined if the
  * call no longer exists.
  */
-export type ViewReader<Id> = (id: Id) => Promise<Pick<InvocationView, "answered_by"> | undefined>;
+export type ViewReader<Id, View = Pick<InvocationView, "answered_by">> = (
+  id: Id,
+) => Promise<View | undefined>;
 
 const CONCURRENCY_MAX = 32;
 
@@ -44,9 +46,15 @@ export async function findAnsweredCalls<Id extends string>(
 }
 
 /**
- * Selects the ids of the invocations that have a retained restart. A rerun under the same key does
- * not count, since it has replaced the old run.
+ * Tells whether a restart has taken over the work of a call, or of the run that answered it. That
+ * run may be in another partition, so the call's own partition cannot tell.
  */
-export function restartedIdsSql(table: string): string {
-  return `SELECT restarted_from FROM ${table} WHERE restarted_from <> id`;
+export async function isRestarted<Id extends string>(
+  viewOf: ViewReader<Id, InvocationView>,
+  id: Id,
+): Promise<boolean> {
+  const view = await viewOf(id);
+  if (view?.superseded_by !== undefined) return true;
+  const run = view?.answered_by ? await viewOf(view.answered_by as Id) : undefined;
+  return run !== undefined && (run.superseded_by !== undefined || run.restarted_from === run.id);
 }

@@ -350,12 +350,14 @@ export interface InvocationCountsByStatus {
   readonly groups: readonly InvocationStatusCount[];
 }
 
-/** The number of invocations with the same `status`, `is_workflow` and `has_journal`. */
+/** The number of invocations that a bulk operation treats alike. */
 export interface InvocationStatusCount {
   /** The status as in `sys_invocation`. */
   readonly status: string;
   readonly is_workflow: boolean;
   readonly has_journal: boolean;
+  /** Only a query with `onlyRuns` computes this. */
+  readonly is_restarted: boolean;
   readonly count: number;
   /** The ten oldest invocations of the group. */
   readonly examples: readonly ShortInvocation[];

@@ -113,6 +113,8 @@ export interface InvocationView extends TargetView {
   /** The origin of a call that no handler made: `ingress`, `expiry`, or a subscription's id. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
+  /** A later restart that has taken over its work. Omitted if there is none. */
+  readonly superseded_by?: string | undefined;
   /** The call that ran for this one in a debounce, batch or singleton. Older versions omit it. */
   readonly answered_by?: string | null;
   /** The invocation's distributed trace. Omitted if it belongs to none. */

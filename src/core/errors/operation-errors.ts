@@ -8,6 +8,11 @@ export const BULK_OPERATION_ERRORS = defineErrors({
       "A node forgets its operations when it stops. Send the operation again: the filter finds " +
       "the rest",
   },
+  INVOCATION_ALREADY_RESTARTED: {
+    status: 409,
+    meaning: "Another restart has taken over the invocation's work",
+    advice: "To repeat it anyway, restart only its id",
+  },
   OPERATION_TOO_LARGE: {
     status: 409,
     meaning: "More invocations match by now than the operation may change",

@@ -56,8 +56,6 @@ interface OperationQuery {
    * batch or singleton.
    */
   readonly onlyRuns?: boolean;
-  /** With `onlyRuns`, this also omits a call if it or the run that answered it has a restart. */
-  readonly skipsRestarted?: boolean;
 }
 
 /**

@@ -106,6 +106,8 @@ export interface InvocationMetadata {
    * journal has the id. Needs `tenant-calls`.
    */
   readonly hasRefusedBackend?: boolean | undefined;
+  /** A later restart that has taken over this invocation's work. Needs `marked-restarts`. */
+  readonly supersededBy?: InvocationId | undefined;
 }
 
 /** A caller that waits for the result of an invocation. */

@@ -252,6 +252,7 @@ const commandCodec: Codec<Command> = union<Command>({
     permits: optionalList(11, permitCodec),
     writers: optionalList(12, streamRequestCodec),
     flow: optional(13, callFlowCodec),
+    once: optional(14, bool),
   }),
   "purge-invocation": variant(13, operation),
   "purge-journal": variant(14, operation),

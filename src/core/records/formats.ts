@@ -201,6 +201,8 @@ const FIRST_FORMATS = {
   compression: 7,
   /** A restart may have the id of the failed invocation, which it then replaces. */
   "reruns-under-key": 8,
+  /** A restart marks the invocations whose work it repeats, which bulk restarts then refuse. */
+  "marked-restarts": 8,
   /** An invocation lists its open sleeps, whose timers end with it. Leaders sweep older timers. */
   "listed-sleeps": 8,
   /** A stored retry counts a handler's own failures, and a job's failure starts `onFailure`. */

@@ -48,6 +48,7 @@ const refusalCodec: Codec<OperationRefusal> = union<OperationRefusal>({
   "incomplete-prefix": variant(9, {}),
   "index-out-of-range": variant(10, {}),
   "scope-required": variant(11, {}),
+  "already-restarted": variant(12, {}),
 });
 
 const scheduleRefusalCodec: Codec<ScheduleRefusal> = stringEnum(

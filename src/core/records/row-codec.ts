@@ -101,6 +101,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   inputBytes: optional(23, uint),
   restrictedSignalMax: optional(24, uint),
   hasRefusedBackend: optional(25, bool),
+  supersededBy: optional(26, invocationIdCodec),
 });
 
 export const storedRetryCodec = message<StoredRetry>({

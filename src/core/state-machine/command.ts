@@ -259,6 +259,11 @@ export type Command =
       readonly from: number;
       readonly pinChange: PinChange;
       readonly retention: Retention;
+      /**
+       * Whether to refuse an invocation that has `supersededBy`. It is undefined before
+       * `marked-restarts`, and the restart then sets no such mark either.
+       */
+      readonly once?: boolean | undefined;
       /** Replaces the payload of the restarted call. */
       readonly input?: Uint8Array | undefined;
       /** Content type of the new input. */

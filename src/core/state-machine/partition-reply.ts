@@ -100,6 +100,7 @@ export type OperationRefusal =
       readonly range: string;
     }
   | { readonly kind: "input-not-available" }
+  | { readonly kind: "already-restarted" }
   | { readonly kind: "unsupported-restart" }
   | { readonly kind: "scope-required" }
   | { readonly kind: "incomplete-prefix" }

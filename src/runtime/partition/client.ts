@@ -95,6 +95,8 @@ export type PartitionRequest =
       readonly checksState?: boolean | undefined;
       /** The restart replaces a failed invocation, under its id and so under its key. */
       readonly keepsKey?: boolean | undefined;
+      /** Refuse if another restart has taken over the work. It has no effect before format 8. */
+      readonly once?: boolean | undefined;
       readonly given?: OperatorStepResult | undefined;
       /**
        * The key patterns that the caller's token is restricted to, set by `restrictClient`. They
@@ -237,6 +239,7 @@ export interface InvocationRow {
   readonly idempotencyKey: string | undefined;
   readonly invokedBy: import("#core/model/index").InvokedBy;
   readonly restartedFrom: InvocationId | undefined;
+  readonly supersededBy?: InvocationId | undefined;
   /** The random seed that a restart from a step has kept, as 16 hexadecimal digits. */
   readonly keptSeed?: string | undefined;
   /**

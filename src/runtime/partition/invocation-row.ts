@@ -47,6 +47,7 @@ export function invocationRow(
     idempotencyKey: metadata.idempotencyKey,
     invokedBy: metadata.invokedBy,
     restartedFrom: metadata.restartedFrom,
+    supersededBy: metadata.supersededBy,
     keptSeed: metadata.randomSeed && formatSeed(metadata.randomSeed),
     answeredBy: metadata.flow?.group?.runId,
     traceParent: metadata.traceParent,

@@ -10,6 +10,7 @@ import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
 
 const JSON_TYPE = { "content-type": "application/json" };
+const RESTARTED = { code: "INVOCATION_ALREADY_RESTARTED" };
 const HOUR = { initialInterval: 3_600_000 };
 const shop = restate.service({
   name: "Shop",
@@ -234,13 +235,19 @@ describe.each([
   });
 
   test("a repeated restart leaves out the run, and the calls that it has answered", async () => {
-    const words = ["failed", `id:${(await failIn(`${handler}-twice`)).join()}`];
+    const ids = await failIn(`${handler}-twice`);
+    const words = ["failed", `id:${ids.join()}`];
     await command(...words);
     await call(`${handler}-twice/close`);
     paid.length = 0;
 
-    const body = { verb: "restart-as-new", show: words.join(" "), dry_run: true };
-    expect.soft((await ask("POST", "/stet/operations", body)).json).toMatchObject({ matching: 0 });
+    for (const show of [words.join(" "), `id:${ids.at(-1)}`]) {
+      const body = { verb: "restart-as-new", show };
+      const refused = { matching: 1, refusals: [{ ...RESTARTED, count: 1 }] };
+      const preview = await ask("POST", "/stet/operations", { ...body, dry_run: true });
+      const begun = await ask<BulkOperationStatus>("POST", "/stet/operations", body);
+      expect([preview.json, await ended(begun.json.id)]).toMatchObject([refused, refused]);
+    }
     await expect(command(...words)).rejects.toThrow("restarted already");
   });
 });
@@ -291,20 +298,38 @@ describe("an operation on a filter", () => {
     const first = await restart(show, "--limit", "1");
 
     expect.soft(await restart(show, "--limit", "1")).not.toBe(first);
-    expect(await operate({ show })).toMatchObject({ matching: 1, changed: 1 });
+    expect(await operate({ show })).toMatchObject({
+      changed: 1,
+      refusals: [{ ...RESTARTED, count: 2 }],
+      failed_show: null,
+    });
     expect(await restart(first)).toBe(first);
-    expect(await operate({ ids })).toMatchObject({ changed: 3 });
+    expect(await operate({ ids })).toMatchObject({ changed: 0 });
   });
 
-  test("is not overtaken by the command for the same restarts", async () => {
+  test("restarts each call once, beside the command and other requests", async () => {
     const ids = await Promise.all(Array.from({ length: 3 }, () => send("Shop/refuse")));
     await untilIn(ids, ["completed", "completed", "completed"]);
     const show = `id:${ids.join()}`;
-    await ask("POST", "/stet/operations", { verb: "restart-as-new", show, per_second: 1 });
-
+    const body = { verb: "restart-as-new", show, per_second: 1 };
+    const { json } = await ask<BulkOperationStatus>("POST", "/stet/operations", body);
     const line = ["invocations", "restart", show, "--deployment", "keep", "--yes"];
 
-    await expect(outputOf([...line, "--admin", node.admin])).rejects.toThrow("restarted already");
+    await Promise.all([
+      ...[1, 2, 3].map(() => ask("PATCH", `/invocations/${ids[0]}/restart-as-new?once=true`)),
+      outputOf([...line, "--admin", node.admin]).catch((error: Error) => {
+        expect(error.message).toContain("restarted already");
+      }),
+      ended(json.id),
+    ]);
+
+    const query = `SELECT id FROM sys_invocation WHERE restarted_from IN ('${ids.join("', '")}')`;
+    const answer = await fetch(`${node.admin}/query`, {
+      method: "POST",
+      headers: { ...JSON_TYPE, accept: "application/json" },
+      body: JSON.stringify({ query }),
+    });
+    expect(await answer.json()).toHaveProperty("rows.length", 3);
   });
 
   test("can be stopped, and what it was refused is a filter for the next", async () => {

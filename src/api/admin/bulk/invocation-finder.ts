@@ -6,7 +6,7 @@ import type {
   InvocationStatusCount,
   SelectedInvocationIdPage,
 } from "#core/api-types/lists";
-import type { FilterTerm, InvocationIdsQuery } from "#core/filter-words/index";
+import type { FilterTerm } from "#core/filter-words/index";
 import { formatRfc3339, type InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { QueryRunner } from "../admin-services.ts";
@@ -18,23 +18,21 @@ export interface InvocationIdPage {
   readonly next: string | undefined;
 }
 
-type Omissions = Pick<InvocationIdsQuery, "onlyRuns" | "skipsRestarted">;
-
 const PERCENT = 100;
 
 /** Finds the invocations that match a filter, through the same index that lists use. */
 export class InvocationFinder {
   readonly #index: QueryRunner;
   readonly #client: AbortSignal | undefined;
-  readonly #omissions: Omissions;
+  readonly #onlyRuns: boolean;
 
   /**
    * @param client aborts when the client disconnects, which cancels a count of matching invocations
    *   but not a bulk operation that has begun
    * @throws AdminError on nodes without an index
    */
-  constructor(index: QueryRunner | undefined, client?: AbortSignal, omissions: Omissions = {}) {
-    this.#omissions = omissions;
+  constructor(index: QueryRunner | undefined, client?: AbortSignal, { onlyRuns = false } = {}) {
+    this.#onlyRuns = onlyRuns;
     this.#client = client;
     if (index === undefined) {
       throw new AdminError("QUERY_UNAVAILABLE", "This node keeps no index of invocations");
@@ -47,7 +45,7 @@ export class InvocationFinder {
    * outcome.
    */
   async groups(terms: readonly FilterTerm[]): Promise<readonly InvocationStatusCount[]> {
-    const query = { kind: "groups", terms, ...this.#omissions } as const;
+    const query = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
     const answer = await this.#index.ask(query, { signal: this.#client });
     const { indexing, groups } = decodeJson<InvocationCountsByStatus>(answer);
     requireWhole(indexing);
@@ -62,7 +60,7 @@ export class InvocationFinder {
     const moment = { time: formatRfc3339(beforeMs) };
     const old: FilterTerm = { field: "until", moment, isNot: false };
     const query = { kind: "ids", terms: [...terms, old], after, limit } as const;
-    const answer = await this.#index.ask({ ...query, ...this.#omissions });
+    const answer = await this.#index.ask({ ...query, onlyRuns: this.#onlyRuns });
     const { indexing, behind_since, ids, next_page } = decodeJson<
       SelectedInvocationIdPage & Pick<InvocationList, "indexing" | "behind_since">
     >(answer);

@@ -114,7 +114,7 @@ export class BulkOperationRun {
 
   view(): BulkOperationStatus {
     const { id, verb, selection, perSecond } = this.#plan;
-    const isShown = this.#failed.length > 0 && this.#tried - this.#changed <= SHOWN_MAX;
+    const isShown = this.#failed.length > 0 && this.#failed.length <= SHOWN_MAX;
     return {
       id,
       verb,
@@ -163,6 +163,8 @@ export class BulkOperationRun {
       return;
     }
     this.#refusals.add(outcome, 1, [id]);
+    // A continued restart has many of these, which would crowd out the ids that are worth a retry.
+    if (outcome.code === "INVOCATION_ALREADY_RESTARTED") return;
     if (this.#failed.length < FAILED_IDS_MAX) this.#failed.push(id);
   }
 

@@ -27,6 +27,7 @@ export function predictOperationReply(
       return moves && !isAtRest ? refused({ kind: "deployment-not-changeable" }) : ACCEPTED;
     }
     case "restart-invocation":
+      if (group.is_restarted) return refused({ kind: "already-restarted" });
       if (hasStarted) return refused({ kind: "still-running" });
       if (!isOver) return refused({ kind: "not-started" });
       if (group.is_workflow) return refused({ kind: "unsupported-restart" });

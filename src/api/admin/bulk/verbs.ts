@@ -1,4 +1,4 @@
-import { findAnsweringInvocation } from "#core/api-types/answered-calls";
+import { findAnsweringInvocation, isRestarted } from "#core/api-types/answered-calls";
 import type { ErrorCode } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
@@ -63,16 +63,27 @@ export async function runInvocationOperation(
       (await findAnsweringInvocation(viewReaderOf(inspection), request.invocationId, batch));
     if (runId)
       return failedOperationOutcome("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
-    return invocationOperationOutcome(
-      request,
-      await partitions.request(request.invocationId, request),
-    );
+    return await sendInvocationOperation(request, { partitions, inspection });
   } catch (error) {
     const known = toAdminError(error);
     if (known !== undefined) return failedOperationOutcome(known.code, known.message);
     logger.error("Operation of a batch failed", { ...request, error });
     return failedOperationOutcome("INTERNAL", "Internal server error");
   }
+}
+
+/** Sends an operation to the invocation's partition. Throws if no partition answers. */
+export async function sendInvocationOperation(
+  request: InvocationOperationRequest,
+  { partitions, inspection }: Pick<AdminServices, "partitions" | "inspection">,
+): Promise<InvocationOperationOutcome> {
+  const { invocationId } = request;
+  const isOnce = request.kind === "restart-invocation" && request.once === true;
+  const reply =
+    isOnce && (await isRestarted(viewReaderOf(inspection), invocationId))
+      ? ({ kind: "refused", reason: { kind: "already-restarted" } } as const)
+      : await partitions.request(invocationId, request);
+  return invocationOperationOutcome(request, reply);
 }
 
 /** Creates a failed outcome for an error that did not come from a partition's reply. */

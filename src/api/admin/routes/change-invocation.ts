@@ -1,10 +1,7 @@
 import { z } from "zod";
 import type { AdminServices } from "../admin-services.ts";
-import {
-  type InvocationOperationRequest,
-  invocationOperationOutcome,
-  outcomeOrThrow,
-} from "../invocation-operation.ts";
+import { sendInvocationOperation } from "../bulk/verbs.ts";
+import { type InvocationOperationRequest, outcomeOrThrow } from "../invocation-operation.ts";
 import { deploymentChoiceOf, invocationIdOf } from "../path-parameters.ts";
 import { type Route, route } from "../route.ts";
 
@@ -18,9 +15,8 @@ const about = {
 } as const;
 
 /** Sends the operation to the invocation's partition, and throws if the partition refuses it. */
-async function change(request: InvocationOperationRequest, { partitions }: AdminServices) {
-  const reply = await partitions.request(request.invocationId, request);
-  return outcomeOrThrow(invocationOperationOutcome(request, reply));
+async function change(request: InvocationOperationRequest, services: AdminServices) {
+  return outcomeOrThrow(await sendInvocationOperation(request, services));
 }
 
 interface PlainChange {
@@ -88,15 +84,16 @@ const restartInvocation = route({
       .default(0)
       .describe("Last journal entry that is kept; 0 keeps the input only"),
     deployment: z.string().optional().describe("keep, latest (default), or a deployment id"),
+    once: z.stringbool().optional().describe("Refuse if it was restarted already"),
   }),
   replies: { 200: "A new invocation runs with the same input, and without the idempotency key" },
   errors: [400, 404, 409, 410, 422, 425, 503],
   records: ({ query }) => ({ from: query.from || undefined, deployment: query.deployment }),
 
-  async handle({ params, query: { from, deployment: wanted } }, services) {
+  async handle({ params, query: { from, once, deployment: wanted } }, services) {
     const invocationId = invocationIdOf(params["invocation_id"]);
     const deployment = deploymentChoiceOf(wanted, "latest", "query parameter");
-    const request = { kind: "restart-invocation", invocationId, from, deployment } as const;
+    const request = { kind: "restart-invocation", invocationId, from, deployment, once } as const;
     const outcome = await change(request, services);
     const newInvocationId = outcome.kind === "restarted" ? outcome.newInvocationId : undefined;
     return { status: 200, json: { new_invocation_id: newInvocationId } };

@@ -69,15 +69,17 @@ const startOperation = route({
     const makeRequest: MakeOperationRequest = REQUEST_BUILDERS_BY_VERB[verb];
     // Refuse a malformed `deployment` once here, not for each invocation.
     deploymentChoiceOf(deployment, "keep", "request field");
-    const requestFor = (id: InvocationId) => makeRequest(id, deployment);
     const onlyRuns = verb === "restart-as-new";
+    const requestFor = (id: InvocationId) => ({
+      ...makeRequest(id, deployment),
+      ...(onlyRuns && { once: true }),
+    });
     let selection = await selectionOf(body, services);
     if (onlyRuns && selection.kind === "ids") {
       const answered = await findAnsweredCalls(viewReaderOf(services.inspection), selection.ids);
       selection = { kind: "ids", ids: selection.ids.filter((id) => !answered.has(id)) };
     }
-    const skipsRestarted = onlyRuns && selection.kind === "show";
-    const finder = new InvocationFinder(introspection, signal, { onlyRuns, skipsRestarted });
+    const finder = new InvocationFinder(introspection, signal, { onlyRuns });
     if (body.dry_run) {
       return { status: 200, json: await previewOperation({ verb, selection, finder, requestFor }) };
     }

@@ -156,7 +156,9 @@ export function queryPartition<Name extends keyof InspectorQueries>(
 }
 
 /** Returns a function that reads an invocation's view from the leader of its partition. */
-export function viewReaderOf(inspection: InspectorClient): ViewReader<InvocationId> {
+export function viewReaderOf(
+  inspection: InspectorClient,
+): ViewReader<InvocationId, InvocationView> {
   return async (id) => {
     const request = { partitionId: inspection.partitionOf(id), id };
     const view = await queryPartition(inspection, "console.invocation", request);

@@ -198,6 +198,7 @@ function viewFieldsOf(
         : null,
     came_by: cameBy(metadata),
     restarted_from: restartedFrom ?? null,
+    superseded_by: metadata.supersededBy,
     answered_by: metadata.flow?.group?.runId ?? null,
     ...(trace && { trace }),
   };

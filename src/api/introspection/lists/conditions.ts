@@ -1,4 +1,3 @@
-import { restartedIdsSql } from "#core/api-types/answered-calls";
 import {
   type FilterTerm,
   type FilterTime,
@@ -71,16 +70,13 @@ export const HAS_OWN_RESULT_SQL = "answered_by IS NULL";
  * omits calls that did not run themselves but shared the result of another selected invocation.
  */
 export function bulkOperationFilterSql(
-  { terms, onlyRuns, skipsRestarted }: Omit<InvocationIdsQuery, "kind" | "after" | "limit">,
+  { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,
   { table, found }: Pick<InvocationRowSource, "table" | "found">,
 ): string {
   const matches = invocationFilterSql(terms, found);
   if (onlyRuns !== true) return matches;
   const matching = `SELECT id FROM ${table} WHERE ${matches}`;
-  const runs = `${matches} AND (${HAS_OWN_RESULT_SQL} OR answered_by NOT IN (${matching}))`;
-  if (skipsRestarted !== true) return runs;
-  const hasNoRestart = `NOT IN (${restartedIdsSql(table)})`;
-  return `${runs} AND id ${hasNoRestart} AND coalesce(answered_by, id) ${hasNoRestart}`;
+  return `${matches} AND (${HAS_OWN_RESULT_SQL} OR answered_by NOT IN (${matching}))`;
 }
 
 /**

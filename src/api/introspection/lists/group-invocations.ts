@@ -16,16 +16,20 @@ export async function countInvocationsByStatus(
   source: InvocationRowSource,
   query: CountsByStatusQuery,
 ): Promise<Omit<InvocationCountsByStatus, "indexing">> {
+  const isRestarted = `superseded_by IS NOT NULL OR coalesce(answered_by IN (
+    SELECT id FROM ${source.table} WHERE superseded_by IS NOT NULL OR restarted_from = id), false)`;
   const rows = await source.read(`
     SELECT status::VARCHAR AS status,
       coalesce(target_service_ty = 'workflow', false) AS is_workflow,
-      coalesce(journal_size, 0) > 0 AS has_journal, count(*) AS count,
+      coalesce(journal_size, 0) > 0 AS has_journal,
+      ${query.onlyRuns === true ? isRestarted : "false"} AS is_restarted, count(*) AS count,
       array_to_string(min_by(id, created_at, ${EXAMPLES_MAX}), ',') AS ids
-    FROM ${source.table} WHERE ${bulkOperationFilterSql(query, source)} GROUP BY 1, 2, 3`);
+    FROM ${source.table} WHERE ${bulkOperationFilterSql(query, source)} GROUP BY 1, 2, 3, 4`);
   const groups = rows.map((row) => ({
     status: String(row["status"]),
     is_workflow: row["is_workflow"] === true,
     has_journal: row["has_journal"] === true,
+    is_restarted: row["is_restarted"] === true,
     count: Number(row["count"]),
     ids: String(row["ids"]).split(","),
   }));

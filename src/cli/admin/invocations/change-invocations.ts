@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
-import { findAnsweredCalls } from "#core/api-types/answered-calls";
+import { findAnsweredCalls, isRestarted } from "#core/api-types/answered-calls";
 import { OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { InvocationView } from "#core/api-types/views";
 import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
@@ -19,7 +19,6 @@ import {
   type InvocationAction,
   KILL_ACTION,
 } from "./invocation-actions.ts";
-import { findNotRestarted } from "./not-restarted.ts";
 import {
   filtersOfSelection,
   findSelectedInvocations,
@@ -86,15 +85,17 @@ async function change(
   const limit = given ?? FEW_MAX + 1;
   const choice = await parseSelection(run);
   const find = (count: number) => findSelectedInvocations(run, { choice, verb, limit: count });
-  const skipsRestarted = verb.name === "restart-as-new" && !isSingleId(choice);
-  const chosen = await (skipsRestarted ? findNotRestarted(run, find, limit) : find(limit));
+  const once = verb.name === "restart-as-new" && !isSingleId(choice);
+  const matches = await find(limit);
+  const isMany = matches.length > FEW_MAX && !given;
+  const chosen = once && !isMany ? await replaceRestarted(run, matches, { find, limit }) : matches;
   if (chosen.length === 0) throw noMatchError(run, verb);
   if (choice.kind === "query" && new Set(chosen.map(({ scope }) => scope)).size > 1) {
     run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
   }
   if (verb.name === "restart-as-new" && (await mayHaveIdempotencyKey(run, chosen)))
     run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
-  if (chosen.length > FEW_MAX && !given) return runBulkOperation(run, verb, choice);
+  if (isMany) return runBulkOperation(run, verb, choice);
   const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
   // Skip the counts by cause if --limit truncated the list, since they would include invocations
   // that are not changed.
@@ -104,14 +105,37 @@ async function change(
     tableWithScopes(run, ["ID", "TARGET"], found, (each) => [each.id, each.target]) + causes;
   const prompt = confirmationPromptFor(verb, found.length);
   if (!(await run.agreeTo({ invocations: found }, list, prompt))) return 0;
-  const outcomes = await applyToAll(run, verb, found);
+  const outcomes = await applyToAll(run, verb, found, once);
   const failed = outcomes.filter((outcome) => outcome.error !== undefined);
   run.report({ invocations: outcomes }, () => describe(run, verb, outcomes));
   for (const { id, error } of failed) run.terminal.note(`${id}: ${error}`);
-  const caution = skipsRestarted ? '. Filter by "failed", or the new invocations match too' : "";
+  const caution = once ? '. Filter by "failed", or the new invocations match too' : "";
   if (chosen.length === limit)
     run.note(`These were ${limit}; there may be more: run it again${caution}`);
   return failed.length === 0 ? 0 : 1;
+}
+
+/**
+ * Replaces the matches that the server would refuse as restarted with further ones, so that a
+ * repeated command with `--limit` reaches the rest.
+ */
+async function replaceRestarted(
+  { client, note }: CommandRun,
+  first: readonly SelectedInvocation[],
+  { find, limit }: { find(count: number): Promise<typeof first>; readonly limit: number },
+): Promise<readonly SelectedInvocation[]> {
+  const viewOf = (id: string) => client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
+  const restarted = new Set<string>();
+  for (let count = limit, matches = first; ; count *= 2, matches = await find(count)) {
+    await forEachLimited(matches, CONCURRENCY, async ({ id }) => {
+      if (!restarted.has(id) && (await isRestarted(viewOf, id))) restarted.add(id);
+    });
+    const rest = matches.filter(({ id }) => !restarted.has(id));
+    if (rest.length < limit && matches.length === count) continue;
+    if (restarted.size > 0)
+      note("Left out those that were restarted already. To repeat one, name only its id");
+    return rest.slice(0, limit);
+  }
 }
 
 async function mayHaveIdempotencyKey(
@@ -177,9 +201,10 @@ async function applyToAll(
   { client, options, terminal }: CommandRun<ChangeInvocationsOptions>,
   verb: InvocationAction,
   found: readonly SelectedInvocation[],
+  once: boolean,
 ): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [...found];
-  const query = { deployment: options.deployment };
+  const query = { deployment: options.deployment, once: once ? "true" : undefined };
   let doneCount = 0;
   await forEachLimited(found, CONCURRENCY, async (chosen, position) => {
     const path = urlPath`/invocations/${chosen.id}/${verb.name}`;

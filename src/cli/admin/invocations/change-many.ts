@@ -62,10 +62,11 @@ export async function runBulkOperation(
 }
 
 /**
- * Whether a refusal only means that the invocation ended before the operation reached it. That is
- * normal among thousands, and not a failure.
+ * Whether a refusal only means that the invocation ended before the operation reached it, or was
+ * restarted before. That is normal among thousands, and not a failure.
  */
 function isOver({ name }: InvocationAction, code: string): boolean {
+  if (code === "INVOCATION_ALREADY_RESTARTED") return true;
   if (code === "INVOCATION_NOT_FOUND") return name !== "resume" && name !== "restart-as-new";
   return code === "INVOCATION_ALREADY_COMPLETED" && (name === "cancel" || name === "kill");
 }

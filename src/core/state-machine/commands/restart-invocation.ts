@@ -3,6 +3,7 @@ import {
   type CompletedStatus,
   type InvocationId,
   type InvocationMetadata,
+  type InvocationStatus,
   invocationIdToBytes,
   isEventService,
   isExclusive,
@@ -26,6 +27,8 @@ import { pinAfterChange } from "./resume-invocation.ts";
 
 /** The first protocol version that allows a restart from a journal prefix. */
 const PREFIX_PROTOCOL_VERSION_MIN = 6;
+/** The most restarts of restarts that one record reads to find the latest. */
+const CHAIN_LENGTH_MAX = 256;
 
 /** Starts a completed invocation again, from its input or a journal prefix. */
 export function applyRestartInvocation(turn: Turn, command: CommandOf<"restart-invocation">): void {
@@ -58,6 +61,9 @@ function restartCompleted(
   const { invocationId, newInvocationId, from, pinChange, given } = command;
   const { metadata, pin } = status;
   const keepsKey = newInvocationId === invocationId;
+  if (command.once === true && metadata.supersededBy !== undefined) {
+    return { kind: "refused", reason: { kind: "already-restarted" } };
+  }
   // A rerun under the same key replaces the result, so it must never follow a success.
   if (keepsKey ? status.result.kind !== "failure" : metadata.target.serviceType === "workflow") {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
@@ -85,6 +91,7 @@ function restartCompleted(
   if ("refusal" in newPin) return newPin.refusal;
 
   const id = newInvocationId;
+  if (command.once !== undefined) markSuperseded(turn, command, status);
   if (keepsKey) removeForRerun(turn, id, status, from);
   turn.state.journals.create(id);
   for (const [index, { type, body }] of prefix.entries()) {
@@ -108,6 +115,28 @@ function restartCompleted(
   return { kind: "restarted", newInvocationId };
 }
 
+/**
+ * Marks the restarted invocation, and the latest of its earlier restarts, which may still run. So
+ * among all invocations for the same work, only the newest has no mark.
+ */
+function markSuperseded(
+  { state: { invocations } }: Turn,
+  { invocationId, newInvocationId: supersededBy }: CommandOf<"restart-invocation">,
+  status: CompletedStatus,
+): void {
+  const mark = (id: InvocationId, old: InvocationStatus) =>
+    invocations.put(id, { ...old, metadata: { ...old.metadata, supersededBy } });
+  let laterId = status.metadata.supersededBy;
+  for (let count = 0; laterId !== undefined && count < CHAIN_LENGTH_MAX; count++) {
+    const later = invocations.get(laterId);
+    // The restart may be purged, and a new call with its key may have its id by now.
+    if (later?.metadata.restartedFrom === undefined) break;
+    if (later.metadata.supersededBy === undefined) mark(laterId, later);
+    laterId = later.metadata.supersededBy;
+  }
+  if (supersededBy !== invocationId) mark(invocationId, status);
+}
+
 function restartedMetadata(
   turn: Turn,
   command: CommandOf<"restart-invocation">,
@@ -128,6 +157,7 @@ function restartedMetadata(
     randomSeed: from > 0 ? seedOf(invocationId, old) : undefined,
     executionTimeMs: undefined,
     submission: undefined,
+    supersededBy: undefined,
     hasClaims: undefined,
     streams: undefined,
     inputBytes: undefined,

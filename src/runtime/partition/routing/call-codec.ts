@@ -162,6 +162,7 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
     tokenLimits: optional(8, message({ keys: repeated(1, string) })),
     keepsKey: optional(9, bool),
     isOfTenant: optional(10, bool),
+    once: optional(11, bool),
   }),
   "purge-invocation": variant(10, target),
   "purge-journal": variant(11, target),

@@ -218,6 +218,7 @@ function buildRestart(
       flow,
       given,
       checksState,
+      once: formatAllows(context.format, "marked-restarts") ? request.once === true : undefined,
       ...(permits.length > 0 && { permits }),
       ...(writers.length > 0 && { writers: writers.map(encrypt) }),
       ...origin,

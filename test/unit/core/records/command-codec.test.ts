@@ -459,6 +459,7 @@ const commands: Cases<Command> = {
   "restart-invocation": {
     ...operation,
     newInvocationId: invocationId,
+    once: optional(fc.boolean()),
     from: fc.nat(),
     pinChange,
     retention,

@@ -1,7 +1,7 @@
 // A completed invocation again, under a new id or its own.
 import { describe, expect, test } from "vitest";
 import { invocationIdToBytes, randomSeedOf } from "#core/model/index";
-import { repliesOf, TestPartition } from "#fixtures/partition";
+import { CRAMPED, repliesOf, TestPartition } from "#fixtures/partition";
 import {
   command,
   END,
@@ -59,6 +59,43 @@ describe("restart as new", () => {
     await partition.attempt(id, output(), END);
     return partition;
   }
+
+  test("marks nothing before format 8", async () => {
+    const partition = await completed();
+    await partition.apply({ ...restart, from: 0 });
+
+    expect((await partition.invocation(id))?.metadata.supersededBy).toBeUndefined();
+  });
+
+  test.each([
+    ["a new id", local("newest")],
+    ["its key", id],
+  ])("after the first call ran again under %s, `once` accepts only that run", async (_, newest) => {
+    let partition = await TestPartition.open();
+    const kill = (invocationId: typeof id) =>
+      partition.apply({ kind: "kill-invocation", invocationId, requestId: undefined });
+    const again = async (invocationId: typeof id, newInvocationId: typeof id, once = true) => {
+      await partition.flush();
+      partition = await partition.crash(CRAMPED);
+      const change = { invocationId, newInvocationId, once, from: 0 };
+      return repliesOf(await partition.apply({ ...restart, ...change }));
+    };
+    const [third, next] = [local("third"), local("next")];
+    await partition.apply(invoke(id));
+    await kill(id);
+    await again(id, fresh);
+    await kill(fresh);
+    await again(fresh, third);
+
+    await again(id, newest, false);
+    await kill(third);
+    await kill(newest);
+
+    for (const old of [id, fresh, third].filter((each) => each !== newest))
+      expect(await again(old, next)).toMatchObject([{ reason: { kind: "already-restarted" } }]);
+    expect(await again(newest, next)).toMatchObject([{ kind: "restarted" }]);
+    await assertPartitionInvariants(partition);
+  });
 
   const upTo1 = ["Input", "Run", "+Run"];
   const upTo6 = ["Input", "Run", "+Run", "Sleep", "Run", "+Run", "+Sleep"];

@@ -97,6 +97,7 @@ const REQUESTS: Readonly<Record<PartitionRequest["kind"], PartitionRequest>> = {
     invocationId,
     from: 3,
     keepsKey: true,
+    once: true,
     input: Uint8Array.of(1),
     given: { index: 3, result: { kind: "success", value: Uint8Array.of(2) } },
     deployment: { kind: "latest" },
