@@ -32,7 +32,7 @@ export class InvocationRows implements InvocationTable {
   constructor(context: TableContext, options: PartitionStoreOptions, observers: RecordObservers) {
     const { partitionId, reader, budgets, undo, tables } = context;
     const takeJournal = (id: InvocationId) =>
-      formatAllows(options.format(), "ended-journals") ? this.journals.takeShort(id) : undefined;
+      this.journals.takeShort(id, formatAllows(options.format(), "ended-journals"));
     const { follower } = options;
     const format = invocationFormat(partitionId, budgets, { follower, takeJournal });
     // Register the status table before the journals, so that a flush collects it first: an ended

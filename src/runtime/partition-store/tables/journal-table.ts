@@ -406,9 +406,12 @@ export class JournalTable {
   /**
    * Hands over a short journal that is entirely unwritten, or that `keepInside` has kept, for the
    * caller to write in the invocation's row.
+   * @param mayMove whether the node's format lets a journal move there. One that is there stays,
+   *   since a snapshot can arrive before the node learns of the format
    */
-  takeShort(id: InvocationId): readonly JournalEntry[] | undefined {
+  takeShort(id: InvocationId, mayMove: boolean): readonly JournalEntry[] | undefined {
     if (this.#keptInside.has(id) && !this.#deleted.has(id)) return this.#keptInside.get(id);
+    if (!mayMove) return undefined;
     const journal = this.#cache.get(id);
     if (journal === undefined || !journal.isDirty || journal.writtenLength > 0) return undefined;
     const { recent } = journal;

@@ -69,6 +69,21 @@ test("a short journal has no row of its own", async () => {
   expect(await journalRows(partition)).toBe(2);
 });
 
+test("a changed row keeps its journal, also on a node whose format is behind", async () => {
+  let format = NEWEST_FORMAT;
+  const formats = { ...UNRELEASED, format: () => format };
+  const partition = await TestPartition.open(ROOMY, undefined, undefined, formats);
+  await end(partition, SHORT);
+  await partition.flush();
+  format = 3;
+
+  const ids = { invocationId: SHORT, newInvocationId: EARLY, requestId: undefined };
+  const how = { from: 0, once: true, pinChange: { kind: "keep" }, retention: KEPT } as const;
+  await partition.apply({ kind: "restart-invocation", ...ids, ...how });
+
+  expect(await entriesOf(partition, SHORT)).toHaveLength(4);
+});
+
 test("a query that stops early leaves no iterator of journals open", async () => {
   const engine = new CountingEngine();
   const partition = await TestPartition.open(ROOMY, engine);
