@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { assertPresent } from "#base/assert";
-import type { InvocationId } from "#core/model/index";
+import { type InvocationId, queueIdOf } from "#core/model/index";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import {
   decodeNodesDocument,
@@ -237,7 +237,7 @@ test("a retry whose key is destroyed ends without its back-off, and no other doe
   expect(await view(ofOther)).toMatchObject({ state: "failing" });
 });
 
-test("a waiting call whose key is destroyed gives its permit to other scopes", async () => {
+test.each(["open", "paused"])("a destroyed key frees permits in a queue that is %s", async (is) => {
   const masterKeyFile = join(folder, "permit-key");
   writeFileSync(masterKeyFile, randomBytes(32).toString("base64"));
   let grants = 0;
@@ -256,6 +256,14 @@ test("a waiting call whose key is destroyed gives its permit to other scopes", a
   await send("/restate/scope/other/send/Pay/charge", 1);
   await bank.world.runFor(3 * MINUTE);
   expect(grants).toBe(1);
+  if (is === "paused") {
+    const id = ofAcme as InvocationId;
+    const stores = [0, 1].map((n) => leaderOf(bank.cluster.servers, n)?.host?.processor(n)?.store);
+    const read = stores.find((store) => store?.isLocal(id))?.read((all) => all.invocations.get(id));
+    const { metadata } = assertPresent(await bank.world.settle(Promise.resolve(read)), "it waits");
+    const path = `/vqueues/${queueIdOf({ id, ...metadata })}/pause`;
+    expect((await bank.manage("POST", path)).status).toBeLessThan(300);
+  }
 
   await bank.operate("keys.destroy", { scope: "acme" });
   await bank.world.runFor(2 * MINUTE);

@@ -232,7 +232,7 @@ const commandCodec: Codec<Command> = union<Command>({
     deduplicationId: optional(15, string),
   }),
   "cancel-invocation": variant(8, operation),
-  "kill-invocation": variant(9, operation),
+  "kill-invocation": variant(9, { ...operation, failure: optional(3, failureCodec) }),
   "pause-invocation": variant(10, { ...operation, afterStep: optional(3, bool) }),
   "resume-invocation": variant(11, {
     ...operation,

@@ -203,6 +203,8 @@ const FIRST_FORMATS = {
   "reruns-under-key": 8,
   /** A restart marks the invocations whose work it repeats, which bulk restarts then refuse. */
   "marked-restarts": 8,
+  /** A leader can fail an invocation without an attempt, if its encryption key was destroyed. */
+  "direct-failures": 8,
   /** An invocation lists its open sleeps, whose timers end with it. Leaders sweep older timers. */
   "listed-sleeps": 8,
   /** A stored retry counts a handler's own failures, and a job's failure starts `onFailure`. */

@@ -3,6 +3,7 @@ import type {
   CallFlow,
   DeploymentId,
   DeploymentPin,
+  Failure,
   FlowLimits,
   InvocationId,
   InvocationRequest,
@@ -243,7 +244,10 @@ export type Command =
       readonly deduplicationId?: string | undefined;
     }
   | InvocationOperation<"cancel-invocation">
-  | InvocationOperation<"kill-invocation">
+  | (InvocationOperation<"kill-invocation"> & {
+      /** The invocation ends with this failure, and its callees go on. Needs `direct-failures`. */
+      readonly failure?: Failure | undefined;
+    })
   | (InvocationOperation<"pause-invocation"> & {
       /** A step is running, so the pause waits for that step's result. */
       readonly afterStep?: boolean | undefined;

@@ -70,6 +70,16 @@ async function rerunWorkflow(partition: TestPartition): Promise<void> {
   const how = { newInvocationId: id, from: 0, pinChange: KEEP, retention: KEPT };
   await partition.apply({ kind: "restart-invocation", ...of, ...how });
   await partition.attempt(id, output(), END);
+
+  const marked = { invocationId: local("superseded"), requestId: requestId(44) };
+  await partition.apply(invoke(marked.invocationId));
+  const failure = failureOf(410, "The key was destroyed");
+  await partition.apply({ kind: "kill-invocation", ...marked, failure });
+  for (const newInvocationId of [local("superseding"), local("refused-restart")]) {
+    const once = { ...how, newInvocationId, once: true };
+    await partition.apply({ kind: "restart-invocation", ...marked, ...once });
+  }
+  await partition.attempt(local("superseding"), output(), END);
 }
 
 /** Reruns of an object keep a write of its state: one starts at once, and one waits for the key. */

@@ -1,8 +1,8 @@
 import { assert, assertNever } from "#base/assert";
 import {
   decodeNotification,
+  type Failure,
   type InvocationId,
-  type InvocationResult,
   KILLED,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
@@ -20,11 +20,10 @@ import { pauseWithoutJournalEvent } from "./pause-invocation.ts";
 /** The most journal entries that one record scans for callees. */
 const ENTRIES_PER_RECORD_MAX = 256;
 const CALLEE_IDS = entriesOfTypes(NOTIFICATION_TYPES.callInvocationId);
-const KILLED_RESULT: InvocationResult = { kind: "failure", failure: KILLED };
 
 /** Kills an invocation at an operator's request, without involving its handler. */
 export function applyKillInvocation(turn: Turn, command: CommandOf<"kill-invocation">): void {
-  const answered = kill(turn, command.invocationId, { requestId: command.requestId });
+  const answered = kill(turn, command.invocationId, command);
   if (answered !== "goes-on") reply(turn, command.requestId, answered);
 }
 
@@ -46,6 +45,8 @@ interface KillProgress {
   readonly requestId: RequestId | undefined;
   /** The journal entries before this index have been scanned. */
   readonly from?: number;
+  /** Replaces KILLED, and spares the callees. */
+  readonly failure?: Failure | undefined;
 }
 
 /**
@@ -69,13 +70,14 @@ export function kill(
     turn.effects.push({ kind: "abort", invocationId: id });
     return { kind: "not-found" };
   }
+  const result = { kind: "failure", failure: progress.failure ?? KILLED } as const;
   switch (status.kind) {
     case "scheduled":
-      completeUnstarted(turn, id, status, KILLED_RESULT);
+      completeUnstarted(turn, id, status, result);
       return DONE;
     case "inboxed": {
       if (!hasRunBefore(status)) {
-        completeUnstarted(turn, id, status, KILLED_RESULT);
+        completeUnstarted(turn, id, status, result);
         return DONE;
       }
       leaveLimitQueue(turn, id, status);
@@ -97,7 +99,7 @@ export function kill(
 function killStarted(
   turn: Turn,
   { id, status }: { readonly id: InvocationId; readonly status: StartedStatus },
-  { requestId, from = 0 }: KillProgress,
+  { requestId, failure, from = failure ? status.journal.length : 0 }: KillProgress,
 ): PartitionReply | "goes-on" {
   const { length } = status.journal;
   const end = Math.min(length, from + ENTRIES_PER_RECORD_MAX);
@@ -124,6 +126,12 @@ function killStarted(
     return "goes-on";
   }
   const { journal, pin } = status;
-  completeInvocation(turn, { id, status, journal, pin, result: KILLED_RESULT });
+  completeInvocation(turn, {
+    id,
+    status,
+    journal,
+    pin,
+    result: { kind: "failure", failure: failure ?? KILLED },
+  });
   return DONE;
 }

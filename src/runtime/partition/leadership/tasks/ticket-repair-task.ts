@@ -1,5 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
-import type { InvocationId } from "#core/model/index";
+import { failureOf, type InvocationId } from "#core/model/index";
+import { formatAllows } from "#core/records/formats";
 import { coordinatorIdOf, type HeldTicket } from "#core/state-machine/flow-control/tickets";
 import { LIMIT_CLAIMS_LAYOUT, LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
@@ -73,7 +74,7 @@ export class TicketRepairTask implements LeaderTask {
         ? row.tickets.length
         : 0;
     });
-    await this.#resumeDestroyed(holders);
+    await this.#failDestroyed(holders);
     const granted = await this.#readPage(
       LIMIT_TICKET_LAYOUT,
       tickets,
@@ -94,20 +95,26 @@ export class TicketRepairTask implements LeaderTask {
 
   /**
    * No answer can reach a waiting call whose key is destroyed, so it would keep its slots forever.
-   * Its next attempt fails it. If the log refuses a record, the next round tries again.
+   * It fails without an attempt, which a paused queue would hold back. If the log refuses a record,
+   * the next round tries again.
    */
-  async #resumeDestroyed(holders: readonly InvocationId[]): Promise<void> {
-    const { store, services, propose } = this.#context;
+  async #failDestroyed(holders: readonly InvocationId[]): Promise<void> {
+    const { services, propose } = this.#context;
     const encryption = services.encryption?.();
-    if (encryption === undefined) return;
-    const resume = { kind: "resume-invocation", requestId: undefined } as const;
+    if (encryption === undefined || !formatAllows(services.format(), "direct-failures")) return;
     for (const invocationId of holders) {
       if (this.#isClosed) return;
-      const status = await store.readStored((state) => state.invocations.get(invocationId));
-      if (status?.kind !== "suspended" && status?.kind !== "paused") continue;
-      if (!this.#isClosed && encryption.problemOf(status.metadata.target.scope) !== undefined)
-        propose({ ...resume, invocationId, pinChange: { kind: "keep" } });
+      const status = await this.#pacedTables().invocation(invocationId);
+      const problem = status && encryption.problemOf(status.metadata.target.scope);
+      if (problem === undefined || this.#isClosed) continue;
+      const failure = failureOf(problem.status, problem.message);
+      propose({ kind: "kill-invocation", invocationId, requestId: undefined, failure });
     }
+  }
+
+  #pacedTables() {
+    const { services, partitionId } = this.#context;
+    return services.tables(partitionId).paced(services.scans.paceOf("ticket-repair"));
   }
 
   #isBehind(): boolean {
@@ -122,12 +129,10 @@ export class TicketRepairTask implements LeaderTask {
     cursor: Cursor<Name>,
     countTickets: (row: Row, name: Name) => number,
   ): Promise<readonly Name[]> {
-    const { services, partitionId } = this.#context;
     const names: Name[] = [];
     if (cursor.isAtEnd) return names;
     let size = 0;
-    const tables = services.tables(partitionId).paced(services.scans.paceOf("ticket-repair"));
-    for await (const [name, row] of tables.scan(layout, cursor.after)) {
+    for await (const [name, row] of this.#pacedTables().scan(layout, cursor.after)) {
       const count = countTickets(row, name);
       if (count > 0) names.push(name);
       cursor.after = name;
