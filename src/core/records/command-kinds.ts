@@ -96,6 +96,7 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   "append-signal": { bytes: ({ result }) => resultBytes(result), rows: itsInvocation },
   "complete-promise": { bytes: ({ result }) => resultBytes(result), rows: itsInvocation },
   "resume-invocation": { bytes: ({ given }) => resultBytes(given?.result), rows: itsInvocation },
+  "kill-invocation": { bytes: ({ failure }) => failure?.message.length ?? 0, rows: itsInvocation },
   "restart-invocation": {
     bytes: ({ input, given }) => (input?.length ?? 0) + resultBytes(given?.result),
     rows: itsInvocation,
@@ -117,7 +118,6 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   },
   "attach-invocation": ABOUT_INVOCATION,
   "cancel-invocation": ABOUT_INVOCATION,
-  "kill-invocation": ABOUT_INVOCATION,
   "pause-invocation": ABOUT_INVOCATION,
   "purge-invocation": ABOUT_INVOCATION,
   "purge-journal": ABOUT_INVOCATION,

@@ -459,8 +459,7 @@ const commands: Cases<Command> = {
   "restart-invocation": {
     ...operation,
     newInvocationId: invocationId,
-    once: optional(fc.boolean()),
-    from: fc.nat(),
+    ...{ from: fc.nat(), once: optional(fc.boolean()) },
     pinChange,
     retention,
     input: optional(fc.uint8Array()),
