@@ -10,6 +10,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { delayAlignedToSecondMs } from "#base/next-second";
 import type { ServerArguments } from "#cli/program";
+import { markDrill, refuseDrill } from "#node/drill-marker";
 import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
 import { findOwnName, refuseRunningOwner } from "#node/own-name";
@@ -148,6 +149,7 @@ export async function serve(
   logStart(logger, configuration.node);
   let node: RunningNode;
   try {
+    if (companion?.isDrill) markDrill(configuration.node);
     const certificates = await openCertificates(configuration, { logger, conditions });
     const { startNode, systemWorld } = await import("#node/index");
     const starting = startNode({
@@ -377,6 +379,7 @@ async function load(
       : loadConfiguration(sources);
     const isStart = request.machinePart === undefined && !request.dumpConfiguration;
     if (isStart && loaded.hasFoundName) await refuseRunningOwner(loaded.configuration.node);
+    if (isStart) refuseDrill(loaded.configuration.node);
     return loaded;
   } catch (error) {
     if (!(error instanceof ConfigurationError || error instanceof ClusterError)) throw error;

@@ -183,8 +183,7 @@ async function restore(
     `The node has stopped, and its data stays in ${folder}. ` +
       (replace
         ? '"stet server" with the same configuration and folder starts it again.'
-        : 'Delete that folder to throw the restored cluster away. Under "stet server" it is no ' +
-          "drill, and writes to production's change feed and dead letters."),
+        : "Delete that folder to throw the restored cluster away."),
   );
   return exitCode;
 }

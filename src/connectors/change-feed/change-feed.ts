@@ -205,7 +205,7 @@ export class ChangeFeed {
         const advice = 'Set one with "stet change-feed enable --export-to"';
         throw new ServerError("CHANGE_FEED_OFF", `The export has no destination. ${advice}`);
       }
-      if (this.#options.isPaused()) {
+      if (this.#options.isDrill || this.#options.isPaused()) {
         throw new ServerError("CLUSTER_PAUSED", "A paused cluster or a drill exports nothing");
       }
       const task = { partitions: this.partitions, feedId, sinkName: to.destination, until };

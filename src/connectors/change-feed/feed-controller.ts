@@ -29,7 +29,9 @@ export interface FeedControllerOptions {
   readonly conditions: Conditions;
   readonly metrics: FeedMetrics;
   readonly producer: KafkaSender;
-  /** The feed sends nothing while a restored cluster is paused, and never in a drill. */
+  /** A drill sends nothing, since its destinations are production's. */
+  readonly isDrill: boolean;
+  /** No job runs while a restored cluster is paused. */
   isPaused(): boolean;
 }
 
@@ -78,7 +80,7 @@ export class FeedController {
     if (head?.revision !== revision || hasOld || hasNewSink) {
       void this.#start("settings", id, () => this.#feed.converge(id));
     }
-    if (head?.revision !== revision || settings === undefined) return;
+    if (head?.revision !== revision || settings === undefined || this.#options.isDrill) return;
     if (settings.kafka) void this.#start("kafka", id, () => this.#publish(id, settings));
     if (settings.export) this.#exportIfDue(id, head, settings.export);
   }

@@ -31,7 +31,8 @@ async function loadFeed(parts: Parts): Promise<ChangeFeed> {
   const storeHost = { ...parts, environment, clock, scheduler, random, logger };
   return await ChangeFeed.open({
     host,
-    isPaused: () => parts.isDrill === true || parts.released() !== undefined,
+    isDrill: parts.isDrill === true,
+    isPaused: () => parts.released() !== undefined,
     clock,
     scheduler,
     random,

@@ -9,6 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NodeProcess } from "#fixtures/node-process";
+import { StetProcess } from "#fixtures/stet-process";
 import { askAdmin, statusOf } from "./admin-calls.ts";
 import { startBroker, type TestBroker } from "./broker.ts";
 
@@ -117,6 +118,15 @@ class Production {
     });
   }
 
+  /** Starts a drill by the command, and returns its admin URL. */
+  async startDrill(): Promise<string> {
+    const words = ["backup", "restore", "--paused", "--from", `file://${this.#store}`];
+    const drill = new StetProcess(words, { folder: this.node.folder });
+    onTestFinished(async () => void (await drill.end("SIGKILL")));
+    await drill.whenSaid("Throw it away");
+    return `${/--admin (\S+)/.exec(drill.output)?.[1]}`;
+  }
+
   /** The offsets of its group, as the broker has them. */
   committed(): Promise<unknown> {
     return broker.administer((admin) => admin.listConsumerGroupOffsets({ groups: [this.topic] }));
@@ -201,6 +211,24 @@ test("a drill gets each record once, and leaves the group of its original alone"
   for (const each of [node, drill]) each.spawn();
   await Promise.all([node.whenReady(), drill.whenReady()]);
   await Promise.all([production.expectAllIn(drill), production.expectAllIn(node)]);
+});
+
+test("a drill waits at a poison record, and only production writes its dead letter", async () => {
+  const production = new Production("poisoned");
+  await Promise.all([production.start("BACKUP"), broker.createTopic("dead")]);
+  const options = { "stet.poison": "dead-letter", "stet.dead.letter.topic": "dead" };
+  await production.ask(`PATCH /stet/subscriptions/${production.id}`, { options });
+  await production.write(KEYS, 1);
+  await production.expectAllIn(production.node);
+  await production.backUp("clean");
+  const drill = await production.startDrill();
+  await askAdmin(drill, "POST /stet/cluster/cluster.release", {});
+
+  await broker.write("poisoned", [{ key: Uint8Array.of(0xff, 0xfe), value: "0" }]);
+
+  const troubles = [{ message: expect.stringContaining("A drill writes no dead letters") }];
+  await expect.poll(() => statusOf(drill, production.id), PATIENCE).toMatchObject({ troubles });
+  await expect.poll(() => broker.read("dead"), PATIENCE).toHaveLength(1);
 });
 
 test("after a disaster, the old group can be taken over although its offsets are ahead", async () => {

@@ -211,7 +211,13 @@ test("a drill with production's configuration has the moment, runs nothing, and 
   expect.soft(globSync(join(folder, "changes/**/*.parquet"))).toEqual([]);
   expect(await drill.end()).toBe(0);
   expect(readdirSync(join(store, "backups"))).toEqual([original.clusterFingerprint]);
-  expect(existsSync(/^Data: (.*)/m.exec(drill.output)?.[1] ?? "")).toBe(true);
+  const data = /^Data: (.*)/m.exec(drill.output)?.[1] ?? "";
+  expect(existsSync(data)).toBe(true);
+
+  expect(await stetWithNode("server", "-c", "production.toml", "--base-dir", data)).toEqual({
+    exitCode: 1,
+    output: expect.stringMatching(/^\[DATA_DIRECTORY_MISMATCH\] .* restore drill.*node-1.\.drill"/),
+  });
 });
 
 test("a restore refuses production's folder, and does not run unpaused without a yes", async () => {

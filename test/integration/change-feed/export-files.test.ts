@@ -161,7 +161,7 @@ test("a destination that has never got a file notices what the retention has rem
 });
 
 /** The whole feed, on the clock of the partition; `looks` waits for rounds of its keeper. */
-async function openFeed(cluster: { format: number; isPaused: boolean }) {
+async function openFeed(cluster: { format: number; isPaused: boolean; isDrill?: true }) {
   let count = 0;
   const feed = await ChangeFeed.open({
     ...options,
@@ -175,12 +175,26 @@ async function openFeed(cluster: { format: number; isPaused: boolean }) {
     documents: new MemoryDocuments(),
     format: () => cluster.format,
     isPaused: () => cluster.isPaused,
+    isDrill: cluster.isDrill === true,
     openStore: async () => ({ ...task.store, close: () => undefined }) as never,
   });
   onTestFinished(() => feed.close());
   const looks = (goal = count + 20) => vi.waitUntil(() => count >= goal, 50_000);
   return { feed, looks };
 }
+
+test("a drill exports nothing, and removes its changes after the retention", async () => {
+  const { feed, looks } = await openFeed({ format: NEWEST_FORMAT, isPaused: false, isDrill: true });
+  await feed.enable({ export: { destination: "files", at: "02:30" } });
+  await change();
+  partition.nowMs += 2 * DAY_MS;
+  await looks();
+  expect(await feed.status()).toMatchObject({ changes: 1, export: { waiting: 1 } });
+
+  partition.nowMs += 2 * DAY_MS;
+
+  await expect.poll(() => feed.status()).toMatchObject({ changes: 0, export: { lost: 1 } });
+});
 
 test("the export starts by itself at its time, and not while the cluster is paused", async () => {
   const cluster = { format: NEWEST_FORMAT, isPaused: false };
