@@ -127,8 +127,12 @@ export class NodeAdmission {
     if (result.kind === "refused") return;
     const change = { before, after: result.document };
     const raise = (document: MetadataDocument | undefined) => {
-      // Nodes that join before the first table are part of the new cluster, as it was requested.
-      if (document === undefined) return undefined;
+      if (document === undefined) {
+        // The machines that a new cluster expects get the replication that was requested for them.
+        if (before.settings.expectedNodes > 1) return undefined;
+        if (!replicationAfterGrowth(change, before.settings, defaultReplication)) return undefined;
+        throw new ClusterError("NOT_PROVISIONED", "The cluster is still being provisioned");
+      }
       const table = decodePartitionTable(document.contents, document.version);
       const replication = replicationAfterGrowth(change, table.replication, defaultReplication);
       return replication && encodePartitionTable({ ...table, replication });

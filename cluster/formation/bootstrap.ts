@@ -42,6 +42,8 @@ export interface ProvisionRequest {
   readonly nodeCopies?: number;
   readonly zoneCopies?: number;
   readonly regionCopies?: number | undefined;
+  /** The replication was chosen for this machine alone, even if others wait by now. */
+  readonly isSingleMachine?: boolean;
   /** If true, the reply shows the settings that would be used, and nothing is created. */
   readonly isDryRun?: boolean;
 }
@@ -292,7 +294,8 @@ export class Bootstrap {
   }
 
   #settings(request: ProvisionRequest): ProvisionedSettings {
-    const settings = settingsOfNewCluster(this.#options, request, this.#search?.countMachines());
+    const planned = settingsOfNewCluster(this.#options, request, this.#search?.countMachines());
+    const settings = this.#isSingleMachine(request) ? { ...planned, expectedNodes: 1 } : planned;
     if (this.#seed === undefined) return settings;
     const { partitionCount } = this.#seed;
     if ((request.partitionCount ?? partitionCount) !== partitionCount) {
@@ -306,6 +309,15 @@ export class Bootstrap {
     // The restored data determines the number of partitions. Only this node has that data; other
     // nodes get their replicas when they join.
     return { ...settings, partitionCount };
+  }
+
+  /**
+   * Whether a request for one copy concerns only this machine. The cluster then expects no other,
+   * and takes the configured replication with the second, however soon that joins.
+   */
+  #isSingleMachine({ nodeCopies, isSingleMachine }: ProvisionRequest): boolean {
+    if (nodeCopies !== 1 || (this.#options.defaultReplication?.nodeCopies ?? 1) === 1) return false;
+    return isSingleMachine === true || this.#choice.candidates().every((each) => each.isAuxiliary);
   }
 
   #create(): BootstrapResult {

@@ -26,7 +26,8 @@ while :; do
   if [ "$empty" -lt "$POD_COUNT" ]; then
     echo "Waiting for $NAME-$empty, which may belong to a cluster: $answer"
   elif [ "$empty" -eq 1 ]; then
-    provision 0 --replication 1 --yes && exit 0
+    # The second pod raises the replication, even if it has started since the count.
+    (export POD_IS_SINGLE=true && provision 0 --replication 1 --yes) && exit 0
   else
     provision 0 --yes && exit 0
   fi

@@ -66,7 +66,9 @@ async function isBeingCreated(
 
 async function provisionOnce(run: CommandRun<ProvisionOptions>): Promise<ExitCode> {
   const { cluster, options } = run;
-  const request = requestOf(options);
+  // The chart's Job sets this variable. A flag would fail in the images of older versions.
+  const isSingleMachine = run.environment.variables["POD_IS_SINGLE"] === "true";
+  const request = { ...requestOf(options), ...(isSingleMachine && { isSingleMachine }) };
   const address = await cluster.findWaiting();
   if (address === undefined) return reportExisting(run, request);
   const planned = await cluster.call("cluster.provision", {

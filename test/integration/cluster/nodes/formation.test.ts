@@ -83,6 +83,26 @@ test("a node that is alone and may create no cluster says what to do", async () 
   expect(detail).toContain('run "stet cluster provision" once');
 });
 
+test.each([
+  ["comes just after the request", {}, 2],
+  ["waits, unseen by the chart's Job", { isSingleMachine: true }, 2],
+  ["waits for an operator", {}, 1],
+])("one copy is requested, and a second machine %s", async (when, request, nodeCopies) => {
+  const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
+  const options = { defaultReplication: { nodeCopies: 2, zoneCopies: 1 } };
+  const starting: Promise<unknown>[] = [];
+  for (const node of when.startsWith("waits") ? [first, second] : [first]) {
+    const conditions = new NotedConditions();
+    starting.push(node.start({ ...options, conditions }));
+    await until(() => conditions.details.has("START_WAITS"));
+  }
+
+  await first.ask("cluster.provision", { nodeCopies: 1, ...request });
+  await Promise.all([starting[0], starting[1] ?? second.start(options)]);
+
+  expect(await first.ask("config.get")).toMatchObject({ replication: { nodeCopies } });
+});
+
 test("a node that names only itself, under another name, creates a cluster of one", async () => {
   const [node] = harness.add("n1") as [TestNode];
 

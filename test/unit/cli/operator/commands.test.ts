@@ -111,6 +111,13 @@ describe("cluster provision", () => {
     expect(requests).toEqual([{ partitionCount: 8, nodeCopies: 2, zoneCopies: 1, isDryRun: true }]);
   });
 
+  test("the chart's Job says that it has counted one pod", async () => {
+    const script = { answers, waiting, variables: { POD_IS_SINGLE: "true" } };
+    const { calls } = await runCommand("cluster provision -r 1 --yes", script);
+
+    expect(calls.at(-1)?.request).toMatchObject({ nodeCopies: 1, isSingleMachine: true });
+  });
+
   test("the cluster is created after the settings were shown", async () => {
     const outcome = await runCommand("cluster provision", { answers, waiting, typed: ["y"] });
 
