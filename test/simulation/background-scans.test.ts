@@ -1,9 +1,11 @@
 // Method: three whole nodes under virtual time, whose one partition has several slices.
 import { expect, onTestFinished, test, vi } from "vitest";
 import { assertPresent } from "#base/assert";
+import { Digester } from "#runtime/partition/digest/digester";
 import { SchemaRegistry } from "#runtime/schema/index";
 import { AccountCluster, codesOf } from "./nodes/account-cluster.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
+import { SimLedger } from "./nodes/sim-ledger.ts";
 
 const SETTINGS = { partitionCount: 1, nodeCopies: 3, threads: 1, scanBytesPerSecond: 16_384 };
 
@@ -53,6 +55,24 @@ test("health names the node that keeps a comparison from finishing", async () =>
 
   expect(reported).toEqual([{ partition: 0, detail: `replicas: ${reason}` }]);
   expect(codesOf(leader)).not.toContain("BACKGROUND_SCAN_STUCK");
+});
+
+test("every replica reports a difference, so health keeps it without its leader", async () => {
+  const settings = { ...SETTINGS, digestIntervalMs: 5_000 };
+  const { world, servers } = await AccountCluster.start(3, settings);
+  const reporting = () =>
+    servers.filter(({ host }) => host?.scanProblems()[0]?.reason.endsWith(" differ")).length;
+  let count = 0;
+  const compute = vi.spyOn(Digester.prototype, "compute");
+  const violate = vi.spyOn(SimLedger.prototype, "violate").mockReturnValue();
+  onTestFinished(() => void vi.restoreAllMocks());
+
+  compute.mockImplementation(async () => ({ digest: `${count++}`, restMs: 0 }));
+  await world.runUntil(() => reporting() === 3, 60_000, "three reports");
+  compute.mockRestore();
+
+  await world.runUntil(() => reporting() === 0, 60_000, "an equal round");
+  for (const [text] of violate.mock.calls) expect(text).toMatch(/Replicas of .* differ/);
 });
 
 test("a node forgets a removed deployment that no call needs", async () => {

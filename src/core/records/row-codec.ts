@@ -477,4 +477,5 @@ export const digestSliceCodec: Codec<DigestSlice> = message<DigestSlice>({
   from: field(1, bytes),
   bytesMax: field(2, uint),
   equalAtMs: optional(3, uint),
+  difference: optional(4, string),
 });

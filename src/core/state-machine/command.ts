@@ -409,6 +409,8 @@ export interface DigestSlice {
   readonly bytesMax: number;
   /** The time at which a round last found all replicas equal. */
   readonly equalAtMs: number | undefined;
+  /** Describes a difference that no majority has decided, until all rows are found equal. */
+  readonly difference?: string | undefined;
 }
 
 /** A message with its sequence number in the producer's outbox. */

@@ -302,11 +302,11 @@ export class PartitionHost implements PartitionClient, InspectorClient {
     return processors.flatMap(({ leader }) => [...(leader?.scheduleProblems ?? [])]);
   }
 
-  /** Returns the background scans whose latest round has not finished. */
+  /** Returns the background scans that cannot finish. Followers also report a difference. */
   scanProblems(): readonly ScanProblem[] {
     const problems = [...this.scans.problems];
     for (const [partition, { leader, store }] of this.#processors) {
-      const reason = leader?.statistics().comparisonProblem;
+      const reason = leader ? leader.statistics().comparisonProblem : store.digestSlice?.difference;
       if (reason !== undefined) problems.push({ scan: "replicas", partition, reason });
       problems.push(...this.#retained.problemsOf(store));
     }

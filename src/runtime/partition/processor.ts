@@ -490,7 +490,7 @@ export class PartitionProcessor implements StateMachine {
   #takeDigest(index: number, timeMs: number, slice?: DigestSlice): Promise<unknown> | undefined {
     const { services, flushes, digester } = this.#options;
     const isOld = services.clock.nowMs() - timeMs > DIGEST_AGE_MAX_MS;
-    // An empty slice only marks the end of a round.
+    // An empty slice only stores the state of a round.
     const written = isOld || slice?.bytesMax === 0 ? undefined : flushes.flush();
     const digest = written?.then(() => digester.compute(this.partitionId, slice));
     this.digests.note(index, digest ?? Promise.resolve(undefined));

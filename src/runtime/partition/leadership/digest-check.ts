@@ -57,12 +57,13 @@ export class DigestCheck {
   #isRestarted = false;
   #equalAtMs: number | undefined;
   #problem: string | undefined;
-  /** What a requested comparison could not decide stands until all rows are found equal. */
+  /** See `DigestSlice.difference`. Every slice stores it, for followers and the next leader. */
   #difference: string | undefined;
   readonly #closing = new AbortController();
 
   constructor(options: DigestCheckOptions) {
     this.#options = options;
+    this.#difference = options.storedSlice()?.difference;
   }
 
   /** The time at which a round last found all replicas equal, if the partition has several. */
@@ -73,7 +74,7 @@ export class DigestCheck {
 
   /** Says why the round cannot go on, or is undefined if it can. */
   get problem(): string | undefined {
-    return this.#problem ?? this.#difference;
+    return this.#options.nodes().length < 2 ? undefined : (this.#problem ?? this.#difference);
   }
 
   /** Begins or continues a round after 20 to 100 percent of the interval. */
@@ -98,18 +99,32 @@ export class DigestCheck {
   async run(): Promise<DigestVerdict | undefined> {
     const verdict = (await this.#compare(undefined))?.verdict;
     if (verdict?.kind === "equal") this.#noteEqual();
-    if (verdict?.kind === "diverged" || verdict?.kind === "undecided") this.#restartRound();
     if (verdict?.kind === "undecided") this.#difference = describeProblem(verdict);
+    if (verdict?.kind === "diverged" || verdict?.kind === "undecided") this.#restartRound();
     return verdict;
   }
 
   /** A difference may lie behind the round's position, so every leader has to begin again. */
   #restartRound(): void {
-    const { propose, sliceBytes } = this.#options;
     this.#isRestarted = true;
     this.#from = START;
-    if (sliceBytes() === undefined) return;
-    propose({ from: START, bytesMax: 0, equalAtMs: this.equalAtMs }, () => undefined);
+    this.#storeRound();
+  }
+
+  #nextSlice(bytesMax: number): DigestSlice {
+    const from = this.#from ?? this.#options.storedSlice()?.from ?? START;
+    return { from, bytesMax, equalAtMs: this.equalAtMs, difference: this.#difference };
+  }
+
+  /** Stores the state of the round by an empty slice. */
+  #storeRound(onApplied = (): void => undefined): void {
+    const { propose, sliceBytes } = this.#options;
+    if (sliceBytes() !== undefined) propose(this.#nextSlice(0), onApplied);
+  }
+
+  #setDifference(difference: string | undefined): void {
+    this.#difference = difference;
+    if (difference !== this.#options.storedSlice()?.difference) this.#storeRound();
   }
 
   #schedule(delayMs: number): void {
@@ -122,27 +137,25 @@ export class DigestCheck {
 
   /** Compares the next slice, and returns the time until the one after it. */
   async #step(): Promise<number> {
-    const { intervalMs, nodes, appliedIndex, sliceBytes, storedSlice, propose } = this.#options;
+    const { intervalMs, nodes, appliedIndex, sliceBytes } = this.#options;
     if (nodes().length < 2) {
       this.#problem = undefined;
-      this.#difference = undefined;
+      this.#setDifference(undefined);
       return intervalMs;
     }
-    const from = this.#from ?? storedSlice()?.from ?? START;
-    const isFirst = from.length === 0;
+    const bytesMax = sliceBytes();
+    const slice = bytesMax === undefined ? undefined : this.#nextSlice(bytesMax);
+    const isFirst = slice === undefined || slice.from.length === 0;
     if (isFirst && appliedIndex() === this.#quietIndex) {
       // The partition has not changed since the last round began, so its verdict stands.
       this.#noteEqual();
       return intervalMs;
     }
-    const bytesMax = sliceBytes();
-    const { equalAtMs } = this;
     this.#isRestarted = false;
-    const compared = await this.#compare(
-      bytesMax === undefined ? undefined : { from, bytesMax, equalAtMs },
-    );
+    const compared = await this.#compare(slice);
     if (compared?.verdict.kind !== "equal") {
       this.#problem = describeProblem(compared?.verdict);
+      if (compared?.verdict.kind === "undecided") this.#setDifference(this.#problem);
       this.#quietIndex = undefined;
       return Math.max(intervalMs, compared?.restMs ?? 0);
     }
@@ -155,8 +168,7 @@ export class DigestCheck {
     this.#noteEqual();
     if (!isFirst) {
       // Store the end of the round, or the next leader would take its last slice for a new round.
-      const end = { from: START, bytesMax: 0, equalAtMs: this.#equalAtMs };
-      propose(end, () => this.#noteOwnRecord(appliedIndex(), false));
+      this.#storeRound(() => this.#noteOwnRecord(appliedIndex(), false));
     }
     return Math.max(intervalMs, restMs);
   }
@@ -168,7 +180,7 @@ export class DigestCheck {
   #noteEqual(): void {
     this.#equalAtMs = Math.floor(this.#options.clock.nowMs());
     this.#problem = undefined;
-    this.#difference = undefined;
+    this.#setDifference(undefined);
   }
 
   async #compare(slice: DigestSlice | undefined): Promise<Comparison | undefined> {

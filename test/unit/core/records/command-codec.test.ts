@@ -504,7 +504,14 @@ const commands: Cases<Command> = {
   },
   "tend-objects": { step: tendStep },
   "check-digest": {
-    slice: optional(fc.record({ from: payload, bytesMax: uint, equalAtMs: optional(uint) })),
+    slice: optional(
+      fc.record({
+        from: payload,
+        bytesMax: uint,
+        equalAtMs: optional(uint),
+        difference: optional(text),
+      }),
+    ),
   },
   "import-rows": { rows: fc.subarray([...EVERY_ROW]), requestId: optional(requestId) },
   "write-streams": { ...streamBatch, requestId: optional(requestId) },

@@ -14,7 +14,7 @@ const SLICES = 3;
 /** A partition of three slices on two nodes. A position is the number of its slice. */
 class Replicas {
   readonly world = new SimWorld(1);
-  /** The time and position of each record: `end` marks a round's end, and `all` has no slice. */
+  /** The time and position of each record: `end` has an empty slice, and `all` has none. */
   readonly records: string[] = [];
   index = 0;
   stored: DigestSlice | undefined;
@@ -96,9 +96,9 @@ test("the next leader continues a round, and knows when the last one ended", asy
 });
 
 test.for([
-  [undefined, "no digest from N2"],
-  [{ digest: "other", restMs: 0 }, "the replicas on N1, N2 differ"],
-] as const)("a round stays at a slice that is not equal: %j", async ([peer, problem]) => {
+  [undefined, "no digest from N2", []],
+  [{ digest: "other", restMs: 0 }, "the replicas on N1, N2 differ", ["250: end"]],
+] as const)("a round stays at a slice that is not equal: %j", async ([peer, problem, stored]) => {
   const replicas = new Replicas();
   const check = replicas.lead();
   await replicas.world.runFor(FIRST_MS + 10);
@@ -106,7 +106,7 @@ test.for([
   replicas.peer = peer;
 
   await replicas.world.runFor(INTERVAL_MS + 100);
-  expect(replicas.records).toEqual(["200: 0", "250: 1", "1250: 1"]);
+  expect(replicas.records).toEqual(["200: 0", "250: 1", ...stored, "1250: 1"]);
   expect([check.problem, check.equalAtMs]).toEqual([problem, undefined]);
 
   replicas.peer = good;
@@ -151,6 +151,34 @@ test("a requested comparison's difference is a problem until a whole round is eq
   expect(check.problem).toBe("the replicas on N1, N2 differ");
   await replicas.world.runFor(60);
   expect(check.problem).toBeUndefined();
+});
+
+test.each([
+  ["request", "round"],
+  ["round", "request"],
+  ["round", "lone replica"],
+])("the next leaders know a %s's difference, until a %s ends it", async (finder, ender) => {
+  const replicas = new Replicas();
+  let nodes = [1, 2];
+  let check = replicas.lead();
+  const nextLeadersProblem = () => {
+    check.close();
+    check = replicas.lead({ nodes: () => nodes });
+    return check.problem;
+  };
+  const good = replicas.peer;
+  replicas.peer = { digest: "other", restMs: 0 };
+  await (finder === "request" ? check.run() : replicas.world.runFor(FIRST_MS + 10));
+  replicas.peer = good;
+
+  expect(nextLeadersProblem()).toBe("the replicas on N1, N2 differ");
+  await replicas.world.runFor(FIRST_MS + 60);
+  expect(nextLeadersProblem()).toBe("the replicas on N1, N2 differ");
+
+  if (ender === "lone replica") nodes = [1];
+  await (ender === "request" ? check.run() : replicas.world.runFor(FIRST_MS + 60));
+  nodes = [1, 2];
+  expect(nextLeadersProblem()).toBeUndefined();
 });
 
 test.each([
