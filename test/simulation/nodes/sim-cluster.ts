@@ -227,7 +227,7 @@ export class SimCluster {
     const said = () =>
       this.servers.flatMap(({ name, problems }) => problems.map((text) => `${name} says ${text}`));
     const describe = () => said().join("; ");
-    const isProbation = (text: string) => text.includes("A node is degraded");
+    const isProbation = (text: string) => text.includes("it has recovered, and leads again");
     await this.until(() => said().every(isProbation), WELL_MS, describe);
     await this.until(() => said().length === 0, PROBATION_MS_MAX, describe);
   }
