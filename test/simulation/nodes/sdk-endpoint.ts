@@ -10,6 +10,7 @@ import type { SimServer } from "./sim-server.ts";
 type FetchHandler = (request: Request) => Promise<Response>;
 
 const ORIGIN = "http://handlers";
+const FOLDERS_OF_FRAME = /^( +at .*?)(?:file:)?\/.*\//gm;
 
 export async function discover(serve: FetchHandler): Promise<Uint8Array> {
   const headers = { accept: "application/vnd.restate.endpointmanifest.v4+json" };
@@ -79,7 +80,12 @@ export async function withVirtualRuntime<T>(
   work: () => Promise<T>,
 ): Promise<T> {
   const setImmediate = () => new Promise<void>((resolve) => world.after(0, resolve));
+  const { prepareStackTrace: format } = Error;
+  // Failures carry stack traces into messages and logs, whose sizes must not depend on the path.
+  const prepareStackTrace = (error: Error, sites: NodeJS.CallSite[]) =>
+    `${format(error, sites)}`.replace(FOLDERS_OF_FRAME, "$1");
   const restorers = [
+    replace(Error, { prepareStackTrace }),
     replace(timers, { setImmediate }),
     replace(Date, { now: () => world.wallMs }),
     replace(systemScheduler, { after: world.after.bind(world) }),
