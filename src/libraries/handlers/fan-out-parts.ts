@@ -9,6 +9,7 @@
 import * as restate from "@restatedev/restate-sdk/fetch";
 import { JSON_SERDE, JSON_SERDES } from "#libraries/client/json-serde";
 import { streamCall } from "#libraries/client/streamed-step";
+import { hasNewestOrder } from "./permits.ts";
 
 const PART_ITEMS = 32;
 const PARTS_MAX = 25;
@@ -156,8 +157,8 @@ class Pool {
   #outcomeOf(index: number, result: Uint8Array | restate.TerminalError): Outcome {
     if (result instanceof restate.TerminalError) {
       const isAttached = index < this.#part.first;
-      if (isAttached && result.code === 404 && result.message === "not found")
-        return [index, EXPIRED, 404];
+      const isGone = isAttached && result.code === 404 && result.message === "not found";
+      if (isGone && hasNewestOrder(this.#context)) return [index, EXPIRED, 404];
       const size = Math.min(ERROR_BYTES_MAX, Math.floor(ERRORS_BYTES_MAX / this.#part.total));
       const { read } = new TextEncoder().encodeInto(result.message, new Uint8Array(size));
       return [index, result.message.slice(0, read), result.code];

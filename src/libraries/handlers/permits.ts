@@ -170,8 +170,8 @@ export function readBudget(context: Context, limit: SelectedLimit, unit: string)
   });
 }
 
-/** Paths and amounts are in the journal, so a call keeps the form with which it began. */
-function hasNewestOrder(context: Context): boolean {
+/** Paths, amounts and results are in the journal, so a call keeps the form it began with. */
+export function hasNewestOrder(context: Context): boolean {
   return context.request().headers.get(ORDER_HEADER) === ORDER;
 }
 

@@ -8,6 +8,7 @@ import * as stet from "#libraries/handlers/index";
 import { connect } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
 import { DataDirectory } from "../../../cluster/membership/data-directory.ts";
+import { runPart } from "../../../src/libraries/handlers/fan-out-parts.ts";
 import { defineMiddleware, defineWebhooks } from "./failures-manual.ts";
 
 type Context = stet.Context<string | undefined>;
@@ -56,6 +57,9 @@ const jobs = stet.service({
     session: scripted(middleware.options),
     skips: scripted({ retry: { maxAttempts: 1 }, aroundStep: () => undefined }),
     swallows: scripted({ aroundStep: (next) => next().catch(() => undefined) }),
+    earlier: restate.handlers.handler({ metadata: { "library.order": "2" } }, (context) =>
+      script(stet.extend(context)),
+    ),
     remind: async () => seeSecond(),
     marks: stet.handler(
       { retry: { maxAttempts: 1 }, onFailure: (context: Context) => script(context) },
@@ -417,6 +421,23 @@ test("a fan-out says that an item with an expired result may have succeeded", as
 
   const error = { code: 404, message: expect.stringContaining("may have succeeded") };
   expect(seen).toContainEqual({ ok: false, error });
+});
+
+test("a fan-out's part replays the result that 0.6.0 has written for an expired item", async () => {
+  lost = /the end of Jobs.earlier/;
+
+  const { state } = await play("earlier", async (context) => {
+    const call = { service: "Forgotten", method: "item", parameter: new Uint8Array() };
+    const id = await context.genericSend({ ...call, idempotencyKey: "gone" }).invocationId;
+    await context.sleep({ minutes: 1 });
+    const part = { total: 1, concurrency: 1, progress: null, root: null, first: 1, failed: 0 };
+    if (lost === undefined)
+      return runPart(context, "Forgotten", { ...part, bytes: 0, running: [[0, id]], items: [] });
+    const message = await context.attach(id).catch((error: Error) => error.message);
+    return { running: [], bytes: 0, outcomes: [[0, message, 404]] };
+  });
+
+  expect([state, lost]).toEqual(["succeeded", undefined]);
 });
 
 test("a finished step is paid once, although a slow replay releases its permit", async () => {

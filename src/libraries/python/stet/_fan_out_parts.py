@@ -11,6 +11,7 @@ from restate.serde import BytesSerde
 
 from ._json import encode
 from ._operation import CancelledError
+from ._permits import has_newest_order
 from ._sdk_internals import named_call
 from ._streamed_step import STREAMS
 
@@ -146,7 +147,8 @@ class _Pool:
     def _outcome_of(self, index: int, result: bytes | TerminalError) -> _Outcome:
         if isinstance(result, TerminalError):
             is_attached = index < self._part["first"]
-            if is_attached and (result.status_code, result.message) == (404, "not found"):
+            is_gone = is_attached and (result.status_code, result.message) == (404, "not found")
+            if is_gone and has_newest_order(self._context):
                 return index, _EXPIRED, 404
             size = min(_ERROR_BYTES_MAX, _ERRORS_BYTES_MAX // self._part["total"])
             return index, result.message.encode()[:size].decode(errors="ignore"), result.status_code

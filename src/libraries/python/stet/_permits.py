@@ -161,7 +161,7 @@ class Permit:
         used = self._options.get("used")
         if used is None:
             # Amounts tell Stet that the step has finished, so that a replay does not pay again.
-            self.release(self._cost if self._cost and _has_newest_order(self._context) else None)
+            self.release(self._cost if self._cost and has_newest_order(self._context) else None)
         else:
             self.release(_read_used(self._options["limit"], lambda: used(result)))
 
@@ -192,8 +192,8 @@ def lowest_budget(answer: Any, unit: str) -> BudgetStatus | None:
     return lowest
 
 
-def _has_newest_order(context: restate.Context) -> bool:
-    """Paths and amounts are in the journal, so a call keeps the form with which it began."""
+def has_newest_order(context: restate.Context) -> bool:
+    """Paths, amounts and results are in the journal, so a call keeps the form it began with."""
     return context.request().headers.get(ORDER_HEADER) == ORDER
 
 
@@ -202,7 +202,7 @@ def path_of(context: restate.Context, limit: Limit[Any]) -> str:
     require_published(limit)
     keys = keys_of(limit, lambda: context.request().scope or "")
     if all(isinstance(key, str) and key for key in keys):
-        hashes_keys = _has_newest_order(context)
+        hashes_keys = has_newest_order(context)
         key_at = len(keys) - 1 if hashes_keys and limit.ends_in_key else None
         parts = [_as_path_part(key, may_be_hash=at != key_at) for at, key in enumerate(keys)]
         return "/".join([limit.name, *parts])

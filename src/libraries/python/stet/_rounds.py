@@ -25,7 +25,7 @@ T = TypeVar("T")
 #: The order in which a handler gets its results is part of a journal's format. Handlers declare it
 #: in their metadata. The node stores it with each call, and names it in a header. Calls without
 #: one have the order of version 0.5.0. This is the order 2 of 0.6.0, but hashes a limit's key that
-#: looks like a hash, and releases a finished step's permit with its cost.
+#: looks like a hash, releases a finished step's permit with its cost, and explains an expired item.
 ORDER = "3"
 ORDER_METADATA = "library.order"
 ORDER_HEADER = "stet-library-order"

@@ -14,6 +14,7 @@ from typing import Any, TypeVar
 import pydantic
 import restate
 import stet
+from stet._fan_out_parts import run_part
 from stet.testing import Call, Server
 
 import failing
@@ -200,6 +201,16 @@ async def write(ctx: restate.Context) -> int:
 @stet.task("Forgotten", idempotency_retention=timedelta(0))
 async def forgotten(ctx: stet.Context, item: int) -> int:
     return item
+
+
+@plain.handler(metadata={"library.order": "2"})
+async def earlier_part(ctx: restate.Context) -> str:
+    """Collects an expired item, in a call that has begun under 0.6.0."""
+    call = ctx.generic_call("Forgotten", "item", b"1", idempotency_key="gone", scope="acme")
+    await call
+    part: Any = {"total": 1, "concurrency": 1, "progress": None, "root": None, "first": 1}
+    part |= {"failed": 0, "bytes": 0, "running": [(0, await call.invocation_id())], "items": []}
+    return (await run_part(ctx, "Forgotten", part))["outcomes"][0][1]
 
 
 app = [

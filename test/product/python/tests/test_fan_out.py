@@ -7,7 +7,7 @@ import stet
 from stet.testing import Server, StetError
 
 from imports import Row, import_row, run
-from services import forgotten, play
+from services import earlier_part, forgotten, play
 
 
 def test_the_import_returns_its_errors(stet_server: Server) -> None:
@@ -34,3 +34,7 @@ def test_an_item_with_an_expired_result_may_have_succeeded(stet_server: Server) 
         return [result.error.message for result in results if not result.ok]
 
     assert "may have succeeded" in play(stet_server, script).result()[0]
+
+
+def test_an_earlier_call_keeps_its_text_for_an_expired_result(stet_server: Server) -> None:
+    assert stet_server.call(earlier_part) == "not found"
