@@ -171,6 +171,9 @@ function hintFor(error: unknown, uri: string): string {
   if (isSilentListener(error, uri)) {
     return ". Something listens there that does not answer; if it speaks TLS, use https://";
   }
+  if (error instanceof Error && codeOf(error.cause) === "HPE_INVALID_CONSTANT") {
+    return ". The answer is not HTTP/1.1; if it is HTTP/2, register it without --use-http1.1";
+  }
   const containerHint = LOOPBACK.test(uri)
     ? ". If this server runs in a container, that address is the container itself: use the name " +
       "under which it reaches the deployment, such as host.docker.internal"

@@ -77,8 +77,11 @@ test("an error page of any size keeps its status", async () => {
   expect(body.length).toBeLessThanOrEqual(16 * 1024 * 1024);
 });
 
-/** Discovers a cleartext peer over HTTP/2, with retries in virtual time. */
-async function discoverPeer(onBytes: (socket: Socket, isHttp2: boolean, bytes: Buffer) => void) {
+/** Discovers a cleartext peer, with retries in virtual time. */
+async function discoverPeer(
+  onBytes: (socket: Socket, isHttp2: boolean, bytes: Buffer) => void,
+  version: "h2" | "http1" = "h2",
+) {
   const server = createTcpServer((socket) => {
     socket.on("error", () => undefined);
     socket.once("data", (bytes: Buffer) =>
@@ -98,7 +101,7 @@ async function discoverPeer(onBytes: (socket: Socket, isHttp2: boolean, bytes: B
   };
   return await discoverDeployment(
     { discover, clock, pause },
-    { uri, httpVersion: "h2", additionalHeaders: [] },
+    { uri, httpVersion: version, additionalHeaders: [] },
     { userAgent: undefined, signal: new AbortController().signal },
   );
 }
@@ -119,6 +122,17 @@ test.each<[string, (socket: Socket) => void]>([
     restateCode: "META0014",
     message: expect.stringContaining("--use-http1.1"),
   });
+});
+
+test("a server of only HTTP/2 gets the advice to leave out --use-http1.1", async () => {
+  const http2 = createServer();
+
+  const discovering = discoverPeer((socket, _, bytes) => {
+    socket.pause().unshift(bytes);
+    http2.emit("connection", socket);
+  }, "http1");
+
+  await expect(discovering).rejects.toThrow("register it without --use-http1.1");
 });
 
 test("a peer that closes connections of both versions is retried, and TLS is advised", async () => {
