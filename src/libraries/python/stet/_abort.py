@@ -3,7 +3,7 @@
 import asyncio
 import contextvars
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar
+from typing import TypeVar
 
 T = TypeVar("T")
 
@@ -12,27 +12,43 @@ class Abort:
     """Cancels the task of an action, and makes its step fail with a given reason instead."""
 
     def __init__(self) -> None:
-        self._reason: asyncio.Future[Exception] = asyncio.get_running_loop().create_future()
+        self._reason: Exception | None = None
+        #: Each `run` waits for one of these, which costs less than `asyncio.wait`.
+        self._ends: list[asyncio.Future[None]] = []
 
     def abort(self, reason: Exception) -> None:
         """Only the first reason counts."""
-        if not self._reason.done():
-            self._reason.set_result(reason)
+        if self._reason is None:
+            self._reason = reason
+        for end in self._ends:
+            if not end.done():
+                end.set_result(None)
 
     def raise_if_aborted(self) -> None:
-        if self._reason.done():
-            raise self._reason.result()
+        if self._reason is not None:
+            raise self._reason
 
     async def run(self, action: Callable[[], Awaitable[T]]) -> T:
         """Runs the action until it ends, `abort` is called, or the SDK ends the attempt."""
         self.raise_if_aborted()
         task = asyncio.ensure_future(action())
-        # Without this, asyncio would log the failure of an action that was aborted.
-        task.add_done_callback(lambda _: task.cancelled() or task.exception())
+        end: asyncio.Future[None] = task.get_loop().create_future()
+
+        def on_done(_: object) -> None:
+            if not task.cancelled():
+                # Without this, asyncio would log the failure of an action that was aborted.
+                task.exception()
+            if not end.done():
+                end.set_result(None)
+
+        task.add_done_callback(on_done)
+        self._ends.append(end)
         try:
-            ends: list[asyncio.Future[Any]] = [task, self._reason]
-            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+            # An eager task has begun already, and may have called `abort`.
+            self.raise_if_aborted()
+            await end
         finally:
+            self._ends.remove(end)
             task.cancel()
         self.raise_if_aborted()
         if task.cancelled():

@@ -13,6 +13,7 @@ import importlib
 import logging
 import re
 import sys
+import threading
 import traceback
 from collections.abc import Awaitable, Callable, Iterable
 from types import SimpleNamespace
@@ -50,7 +51,7 @@ _MODULE_MEMBERS = {
 _CONTEXT_MEMBERS = (
     *_CONTEXT_METHODS,
     *("vm.do_progress", "run_coros_to_execute.pop", "tasks.add", "receive._queue.put_nowait"),
-    *("journal_codec", "extension_data", "invocation.random_seed"),
+    *("journal_codec", "extension_data", "invocation.random_seed", "receive._queue.empty"),
 )
 #: These writes give the handler nothing to await.
 _ONE_WAY = re.compile("sys_(set_state|clear_|send|resolve_|reject_|cancel)")
@@ -132,6 +133,7 @@ class Sdk:
         context: Any = given
         self._context, self._core = context, context.vm
         self._event_loop = asyncio.get_running_loop()
+        self._thread = threading.get_ident()
         #: A number that differs between calls, and that each replay repeats.
         self.seed: int = context.invocation.random_seed
         poll, leave = context.create_poll_or_cancel_coroutine, context.leave
@@ -219,8 +221,16 @@ class Sdk:
             self._core.notify_input_closed()
 
     def wake(self) -> None:
-        """Any thread may call this."""
-        self._event_loop.call_soon_threadsafe(self._context.receive._queue.put_nowait, _WAKE)
+        """Any thread may call this. Only another thread needs a system call to wake asyncio."""
+        if threading.get_ident() == self._thread:
+            self._event_loop.call_soon(self._queue_wake)
+        else:
+            self._event_loop.call_soon_threadsafe(self._queue_wake)
+
+    def _queue_wake(self) -> None:
+        # Any event makes the loop look at all its waits, so one is enough.
+        if (queue := self._context.receive._queue).empty():
+            queue.put_nowait(_WAKE)
 
     def report(self, error: Exception) -> None:
         """Fails the attempt."""
