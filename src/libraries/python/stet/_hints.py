@@ -29,6 +29,8 @@ Kind = Literal["any", "null", "bool", "number", "text", "choice", "list", "map",
 
 def alternatives(hint: Any) -> list[Any]:
     """Returns the members of a union, or the hint itself, without aliases and annotations."""
+    if type(hint) is type:
+        return [hint]
     origin, arguments = typing.get_origin(hint), typing.get_args(hint)
     if origin in (typing.Union, types.UnionType):
         return [each for argument in arguments for each in alternatives(argument)]
@@ -43,7 +45,7 @@ def alternatives(hint: Any) -> list[Any]:
 
 def kind_of(hint: Any) -> Kind:
     """Classifies one of the `alternatives` of a hint."""
-    origin = typing.get_origin(hint) or hint
+    origin = hint if type(hint) is type else typing.get_origin(hint) or hint
     if origin in (Any, object, inspect.Parameter.empty):
         return "any"
     if origin is types.NoneType:

@@ -18,12 +18,16 @@ from ._readable import TAG_REMEDY
 
 def encode(value: object, form: _models.Form = _models.USUAL) -> bytes:
     """Returns compact JSON, as the library for TypeScript writes it."""
-    simplify = functools.partial(_simplify, form=form)
-    text = json.dumps(
-        value, default=simplify, separators=(",", ":"), ensure_ascii=False, allow_nan=False
-    )
     # Half of a surrogate pair has no UTF-8 form. Its escape is the same in Python and in JSON.
-    return text.encode(errors="backslashreplace")
+    return _encoder_of(form).encode(value).encode(errors="backslashreplace")
+
+
+@functools.cache
+def _encoder_of(form: _models.Form) -> json.JSONEncoder:
+    simplify = functools.partial(_simplify, form=form)
+    return json.JSONEncoder(
+        default=simplify, separators=(",", ":"), ensure_ascii=False, allow_nan=False
+    )
 
 
 def to_json(value: object, form: _models.Form = _models.USUAL) -> Any:
@@ -60,6 +64,8 @@ def read(hint: Any, data: object, path: str = "$", is_trusted: bool = False) -> 
     Args:
         is_trusted: True for the result of a step, which only the library can have written.
     """
+    if hint is object or (type(data) is hint and hint in (str, int, float, bool)):
+        return data
     values, problems = [], []
     for each in _candidates(_hints.alternatives(hint), data):
         try:

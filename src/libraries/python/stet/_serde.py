@@ -44,6 +44,8 @@ def checked_json(hint: object, value: object, owner: str, is_trusted: bool = Fal
 
 def _changes(written: Any, back: Any, path: str) -> Iterator[_Change]:
     """Compares part by part, since `==` may ignore a class or a field, or compare identities."""
+    if type(written) in (str, int, float, bool) and written == back:
+        return
     before, after = _members_of(written), _members_of(back)
     if before is not None and after is not None and _class_of(written) is _class_of(back):
         if before.keys() != after.keys():

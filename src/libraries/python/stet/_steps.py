@@ -142,6 +142,11 @@ def _changed_type(value: object) -> type:
 def _result_type_of(function: Callable[..., object]) -> object:
     if isinstance(function, type):
         return function
+    # A signature is slow to build. Only attributes such as `__wrapped__` make it say more.
+    if inspect.isfunction(function) and not vars(function):
+        hint = function.__annotations__.get("return", inspect.Signature.empty)
+        if not isinstance(hint, str):
+            return hint
     try:
         hint = inspect.signature(function).return_annotation
     except ValueError:
