@@ -390,6 +390,7 @@ class StetNode {
       invoker,
       scheduleProblems,
       dataDirectory,
+      threadCount: configuration.worker.threadCount,
       queryBytes,
       clocks: this.#clocks,
       world,

@@ -23,6 +23,8 @@ export interface WatchedNode {
   /** Lets the watchdog and the features report their own problems. */
   reportOthers(): void;
   readonly dataDirectory: string;
+  /** The machine runs this many nodes, as `worker.threads` says. */
+  readonly threadCount: number;
   /** Returns the memory that the SQL query process uses. */
   readonly queryBytes: () => number;
   readonly world: Pick<NodeWorld, "clock" | "scheduler" | "watchProcess">;
@@ -140,7 +142,9 @@ export function watchNodeConditions(conditions: Conditions, node: WatchedNode): 
       );
     }
     if (tickCount % TICKS_PER_PROCESS_CHECK === 0) {
-      void readProcess().then((readings) => reportProcessConditions(conditions, readings));
+      void readProcess().then((readings) =>
+        reportProcessConditions(conditions, readings, node.threadCount),
+      );
       conditions.replace(
         "CLOCKS_DIFFER",
         findClockDifference(cluster.membership.self, node.clocks.guarded),

@@ -5,6 +5,7 @@ import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
+import { autoNodeCount, type MachineSize, readMachineSize } from "../supervisor/auto-threads.ts";
 
 /** Resource usage and limits of the process. A field is undefined if the OS does not report it. */
 export interface ProcessReadings {
@@ -13,6 +14,7 @@ export interface ProcessReadings {
   readonly openFiles: { readonly count: number; readonly max: number } | undefined;
   /** Event loop utilization since the previous reading, from 0 to 1. */
   readonly busyShare: number;
+  readonly machine?: MachineSize | undefined;
 }
 
 const GIB = 1024 ** 3;
@@ -27,9 +29,14 @@ const BUSY_SHARE_MAX = 0.97;
 /**
  * Reports a condition for each resource that is nearly used up, and clears those of the other
  * resources.
+ * @param nodeCount the number of nodes that this machine runs
  */
-export function reportProcessConditions(conditions: Conditions, readings: ProcessReadings): void {
-  const { disk, memory, openFiles, busyShare } = readings;
+export function reportProcessConditions(
+  conditions: Conditions,
+  readings: ProcessReadings,
+  nodeCount: number,
+): void {
+  const { disk, memory, openFiles, busyShare, machine } = readings;
   const isFull =
     disk !== undefined &&
     disk.freeBytes < Math.min(FREE_BYTES_ENOUGH, disk.totalBytes * FREE_SHARE_MIN);
@@ -42,7 +49,16 @@ export function reportProcessConditions(conditions: Conditions, readings: Proces
     openFiles !== undefined && openFiles.count > openFiles.max * FILES_SHARE_MAX;
   const filesUsed = `${openFiles?.count} of ${openFiles?.max}`;
   conditions.replace("FILES_LOW", areFilesShort ? [{ detail: filesUsed }] : []);
-  conditions.replace("PROCESSOR_BUSY", busyShare > BUSY_SHARE_MAX ? [{}] : []);
+  const isBusy = busyShare > BUSY_SHARE_MAX;
+  conditions.replace("PROCESSOR_BUSY", isBusy ? [adviseThreads(machine, nodeCount)] : []);
+}
+
+/** The advice follows from the machine's size. Other programs may be using its cores. */
+function adviseThreads(machine: MachineSize | undefined, nodeCount: number): { detail?: string } {
+  const fitting = machine && autoNodeCount(machine);
+  if (fitting === undefined || fitting <= nodeCount) return {};
+  const capacity = `its machine has cores and memory for ${fitting} nodes, but runs ${nodeCount}`;
+  return { detail: `${capacity}; set worker.threads = ${fitting} to use them` };
 }
 
 /**
@@ -56,12 +72,13 @@ export function createProcessReader(
 ): () => Promise<ProcessReadings> {
   let before = performance.eventLoopUtilization();
   const filesMax = operatingSystem.openFilesMax();
+  const machine = readMachineSize();
   return async () => {
     const now = performance.eventLoopUtilization();
     const { utilization: busyShare } = performance.eventLoopUtilization(now, before);
     before = now;
     const [disk, openFiles] = await Promise.all([readDisk(dataDirectory), countFiles(filesMax)]);
-    return { disk, openFiles, busyShare, memory: readMemory(queryBytes()) };
+    return { disk, openFiles, busyShare, memory: readMemory(queryBytes()), machine };
   };
 }
 

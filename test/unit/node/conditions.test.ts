@@ -10,7 +10,12 @@ import {
   reportScheduleConditions,
 } from "#node/health/conditions";
 import { withDeploymentConditions } from "#node/health/deployment-conditions";
-import { type ProcessReadings, reportProcessConditions } from "#node/health/process-conditions";
+import {
+  createProcessReader,
+  type ProcessReadings,
+  reportProcessConditions,
+} from "#node/health/process-conditions";
+import { readMachineSize } from "#node/supervisor/auto-threads";
 import { EMPTY_CONF_STATE } from "#raft";
 import type { FinishedAttempt } from "#runtime/invoker/index";
 
@@ -111,6 +116,7 @@ describe("the process", () => {
     memory: [{ name: "the heap", share: 0.5 }],
     openFiles: { count: 80, max: 100 },
     busyShare: 0.9,
+    machine: { coreCount: 8, memoryBytes: 32 * GIB },
   };
 
   test.each([
@@ -131,13 +137,36 @@ describe("the process", () => {
       { openFiles: { count: 95, max: 100 } },
       { FILES_LOW: [{ detail: "95 of 100" }] },
     ],
-    ["has no time left", { busyShare: 0.99 }, { PROCESSOR_BUSY: [{}] }],
+    ["has no time left", { busyShare: 0.99, machine: undefined }, { PROCESSOR_BUSY: [{}] }],
   ])("%s", (_, changes, expected) => {
     const { conditions, reported } = listen();
 
-    reportProcessConditions(conditions, { ...WELL, ...changes });
+    reportProcessConditions(conditions, { ...WELL, ...changes }, 1);
 
     expect(reported()).toEqual(expected);
+  });
+
+  test.each([
+    { coreCount: 8, gib: 32, runs: 1, advised: 6 },
+    { coreCount: 8, gib: 3, runs: 2, advised: 3 },
+    { coreCount: 8, gib: 32, runs: 6 },
+    { coreCount: 8, gib: 32, runs: 8 },
+    { coreCount: 8, gib: 1.5, runs: 1 },
+    { coreCount: 2, gib: 32, runs: 1 },
+  ])("names worker.threads only if more nodes fit: %j", ({ coreCount, gib, runs, advised }) => {
+    const { conditions, reported } = listen();
+    const machine = { coreCount, memoryBytes: gib * GIB };
+
+    reportProcessConditions(conditions, { ...WELL, busyShare: 0.99, machine }, runs);
+
+    const detail = expect.stringContaining(`runs ${runs}; set worker.threads = ${advised} `);
+    expect(reported()).toEqual({ PROCESSOR_BUSY: [advised === undefined ? {} : { detail }] });
+  });
+
+  test("reads the size of its machine", async () => {
+    const { machine } = await createProcessReader(import.meta.dirname, () => 0)();
+
+    expect(machine).toEqual(readMachineSize());
   });
 });
 
