@@ -12,6 +12,7 @@ export interface CountedNode {
 const SERIES = {
   records: /^restate_partition_apply_command_duration_seconds_count\b/,
   "Raft messages": /^stet_peer_messages_total\{.*direction="sent"/,
+  "peer calls": /^stet_peer_calls_total\b/,
   forwards: /^stet_partition_forwards_sent_total\b/,
   "log writes": /^restate_raft_fsync_duration_seconds_count\b/,
   "store writes": /^stet_store_write_duration_seconds_count\b/,

@@ -13,6 +13,8 @@ import type {
   JobResult,
   MixedJob,
   MixedResult,
+  PacedJob,
+  PacedResult,
 } from "./load/jobs.ts";
 
 const ARRIVAL_TIMEOUT_MS = 60_000;
@@ -43,6 +45,10 @@ export class Generator {
 
   run(job: Omit<Job, "kind">): Promise<JobResult> {
     return this.#ask<JobResult>({ kind: "job", ...job });
+  }
+
+  runPaced(job: Omit<PacedJob, "kind">): Promise<PacedResult> {
+    return this.#ask<PacedResult>({ kind: "paced", ...job });
   }
 
   check(job: Omit<CheckJob, "kind">): Promise<CheckResult> {
@@ -80,7 +86,7 @@ export class Deployment {
   }
 
   static async start(
-    kind: DeploymentKind | "shop" | "limits" | "real-work",
+    kind: DeploymentKind | "shop" | "limits" | "real-work" | "large-documents",
     port: number,
   ): Promise<Deployment> {
     const child = new ForkedProcess<DeploymentReport>(

@@ -30,6 +30,12 @@ const CLOSED_LOOPS = [...WORKLOADS, AGENT].map(({ name }) => name);
 const WORKLOAD_NAMES = [...CLOSED_LOOPS, TIMERS];
 const NODES_WORKLOADS = [...CLOSED_LOOPS, AT_LEADER];
 const NOT_WITH_REAL_WORK = ["scale", "profile", "clients", "deployment", "singles"] as const;
+const ROUND_OPTIONS = ["baseline", "rounds", "seconds", "warm-up", "port-base"];
+/** These modes refuse all other options. */
+const TAKEN_BY = {
+  latency: [...ROUND_OPTIONS, "real-work", "targets", "nodes", "encryption"],
+  threads: [...ROUND_OPTIONS, "clients"],
+};
 const SINGLES = ["stet", "oracle", "baseline", "none"];
 
 export const HELP = `Usage: node test/bench/run.ts [options]
@@ -50,14 +56,22 @@ Options:
   --rounds N           rounds per row; medians are printed (default: 3)
   --seconds N          measured time per round and server (default: 1.5)
                        with --scale: how long the overload lasts (default: 300)
-  --warm-up N          with --nodes and --limits: the most seconds for which a server is warmed
-                       (default: 150); also with --real-work (default: 20)
+  --warm-up N          with --nodes, --threads and --limits: the most seconds for which a server is
+                       warmed (default: 150); also with --real-work and --latency (default: 20)
   --port-base N        first of ten ports on the loopback interface (default: 20600)
   --real-work          payloads of real sizes and handlers of the SDK: calls, CPU, bytes to disk
                        and between nodes, and peak memory (default: 4 rounds of 4 seconds). With
                        --nodes each server is a cluster, --baseline adds that build, and
                        --encryption gives each Stet a master key
   --incompressible     with --real-work: random bytes instead of JSON
+  --cold               with --real-work: new nodes get 8 seconds of load instead of a warm-up
+                       (default: 3 rounds of 4 seconds)
+  --latency            p50, p90 and p99 of orders at a light load: alone, and beside chats and
+                       documents of 4 MB (default: 4 rounds of 8 seconds); takes --targets,
+                       --baseline, --nodes and --encryption
+  --threads N,…        only Stet, with each of these values of worker.threads: CPU time and counts
+                       per call, and memory per node (defaults: 128 clients for each node, 4 rounds
+                       of 3 seconds); takes --baseline, and one number as --clients
   --nodes N            one node beside a cluster of N on this machine, load on all of its ingresses
                        (defaults: stet, light, counter, 128 clients, 4 rounds of 3 seconds); with
                        --profile a profile per node of the cluster
@@ -111,6 +125,8 @@ export interface Options {
   readonly mode:
     | "compare"
     | "real-work"
+    | "latency"
+    | "threads"
     | "profile"
     | "scale"
     | "nodes"
@@ -127,6 +143,9 @@ export interface Options {
   readonly workloads: readonly string[];
   readonly realWorkloads: readonly (typeof REAL_WORKLOADS)[number][];
   readonly isIncompressible: boolean;
+  readonly isCold: boolean;
+  /** Each of these values of `worker.threads` gets a server. */
+  readonly threads: readonly number[];
   readonly isEncrypted: boolean;
   readonly targets: readonly Target[];
   readonly deployments: readonly DeploymentKind[];
@@ -170,6 +189,8 @@ const NODES_DEFAULTS = { deployment: "light", clients: "128", rounds: "4", secon
 const DEFAULTS = {
   compare: COMPARE_DEFAULTS,
   "real-work": { ...COMPARE_DEFAULTS, rounds: "4", seconds: "4" },
+  latency: { ...COMPARE_DEFAULTS, rounds: "4", seconds: "8" },
+  threads: NODES_DEFAULTS,
   scale: { ...COMPARE_DEFAULTS, seconds: "300" },
   sql: COMPARE_DEFAULTS,
   journals: COMPARE_DEFAULTS,
@@ -187,11 +208,16 @@ const DEFAULTS = {
 
 /** @throws UsageError with a sentence for the user */
 export function parseOptions(parameters: readonly string[]): Options | "help" {
-  const { values } = parse(parameters);
+  const { values, tokens } = parse(parameters);
   if (values.help) return "help";
   const mode = pickMode(values);
-  const fallback = DEFAULTS[mode];
-  const isAlone = !["compare", "real-work", "profile", "sql", "journals"].includes(mode);
+  refuseOthers(
+    mode,
+    tokens.flatMap((token) => (token.kind === "option" ? [token.name] : [])),
+  );
+  const fallback = { ...DEFAULTS[mode], ...(values.cold && { rounds: "3" }) };
+  const isRealWork = mode === "real-work" || mode === "latency";
+  const isAlone = !isRealWork && !["compare", "profile", "sql", "journals"].includes(mode);
   const targets = values.targets ?? (isAlone || values.data !== undefined ? "stet" : undefined);
   const only = values.only ?? (mode === "nodes" ? "counter" : undefined);
   const workloadNames = mode === "nodes" ? NODES_WORKLOADS : WORKLOAD_NAMES;
@@ -209,13 +235,15 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
     workloads: hasOwnParts ? [] : list("only", only, workloadNames),
     realWorkloads: mode === "real-work" ? list("only", values.only, REAL_WORKLOADS) : [],
     isIncompressible: values.incompressible,
+    isCold: values.cold,
+    threads: readThreads(values),
     isEncrypted: values.encryption,
     targets: mode === "profile" ? ["stet"] : list("targets", targets, ["oracle", "stet"]),
     deployments: list("deployment", values.deployment ?? fallback.deployment, ["light", "sdk"]),
     clients: (values.clients ?? fallback.clients).split(",").map((text) => number("clients", text)),
     rounds: number("rounds", values.rounds ?? fallback.rounds),
     seconds: number("seconds", values.seconds ?? fallback.seconds),
-    warmUpSeconds: number("warm-up", values["warm-up"] ?? (mode === "real-work" ? "20" : "150")),
+    warmUpSeconds: number("warm-up", values["warm-up"] ?? (isRealWork ? "20" : "150")),
     portBase: number("port-base", values["port-base"]),
     nodeCount: number("nodes", values.nodes ?? "1"),
     singles: list("singles", values.singles ?? (values.profile ? "none" : undefined), SINGLES),
@@ -237,6 +265,7 @@ function parse(parameters: readonly string[]) {
   return readFlags(() =>
     parseArgs({
       args: [...parameters],
+      tokens: true,
       options: {
         only: { type: "string" },
         targets: { type: "string" },
@@ -248,6 +277,9 @@ function parse(parameters: readonly string[]) {
         "port-base": { type: "string", default: "20600" },
         "real-work": { type: "boolean", default: false },
         incompressible: { type: "boolean", default: false },
+        cold: { type: "boolean", default: false },
+        latency: { type: "boolean", default: false },
+        threads: { type: "string" },
         nodes: { type: "string" },
         singles: { type: "string" },
         baseline: { type: "string" },
@@ -274,7 +306,26 @@ function parse(parameters: readonly string[]) {
   );
 }
 
+function refuseOthers(mode: Options["mode"], given: readonly string[]): void {
+  if (given.includes("cold") && (mode !== "real-work" || given.includes("warm-up"))) {
+    throw new UsageError("--cold needs --real-work, without --latency or --warm-up");
+  }
+  if (mode !== "latency" && mode !== "threads") return;
+  const other = given.find((name) => name !== mode && !TAKEN_BY[mode].includes(name));
+  if (other !== undefined) throw new UsageError(`--${mode} does not take --${other}`);
+}
+
+function readThreads({ threads, clients }: ReturnType<typeof parse>["values"]): readonly number[] {
+  if (threads === undefined) return [];
+  if (clients?.includes(",")) throw new UsageError("--threads takes one number as --clients");
+  const counts = threads.split(",").map((text) => number("threads", text));
+  if (counts.every(Number.isInteger)) return [...new Set(counts)];
+  throw new UsageError(`--threads needs whole numbers, not "${threads}"`);
+}
+
 function pickMode(values: ReturnType<typeof parse>["values"]): Options["mode"] {
+  if (values.latency) return "latency";
+  if (values.threads !== undefined) return "threads";
   if (values["real-work"]) {
     const other = NOT_WITH_REAL_WORK.find((name) => values[name]);
     if (other !== undefined) throw new UsageError(`--real-work does not take --${other}`);

@@ -74,6 +74,19 @@ export function writeCalls(pid: number): number {
   return Number(/^syscw: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
 }
 
+/** Counts the system calls by which a process has read. */
+export function readCalls(pid: number): number {
+  return Number(/^syscr: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+}
+
+/** Counts how often the threads of a process have gone to sleep, and so had to be woken. */
+export function wakeUps(pid: number): number {
+  return sumOf(readdirSync(`/proc/${pid}/task`).map(Number), (thread) => {
+    const status = readFileSync(`/proc/${pid}/task/${thread}/status`, "utf8");
+    return Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(status)?.[1]);
+  });
+}
+
 /**
  * Begins to watch the machine; the function ends it and says how busy processes other than `pids`
  * kept the processors, in percent of all of them.

@@ -15,6 +15,7 @@ import type { Options } from "./options.ts";
 import { HELP, parseOptions } from "./options.ts";
 import { runBaseline, runEncryption, runTracing } from "./paired.ts";
 import { runProfiles } from "./profile.ts";
+import { runLatency } from "./real-work/latency.ts";
 import { runRealWork } from "./real-work/run-real-work.ts";
 import { formatGoals, formatTable, writeResults } from "./report.ts";
 import { runRestore } from "./restore.ts";
@@ -22,6 +23,7 @@ import { runScale } from "./scale.ts";
 import { findMissing } from "./servers.ts";
 import { runJournals } from "./sql/run-journals.ts";
 import { runSql } from "./sql/run-sql.ts";
+import { runThreads } from "./threads.ts";
 import { runWays } from "./ways.ts";
 
 const EXIT_FAILED = 1;
@@ -38,6 +40,8 @@ async function runComparison(options: Options, directory: string): Promise<reado
 /** Each returns what failed. */
 const RUNS = {
   "real-work": runRealWork,
+  latency: runLatency,
+  threads: runThreads,
   nodes: runNodes,
   compare: runComparison,
   profile: runProfiles,

@@ -3,7 +3,7 @@ import * as restate from "@restatedev/restate-sdk";
 import { jsonPayloads } from "#fixtures/real-work/payloads";
 import type { TextRecord } from "#fixtures/real-work/records";
 import { realWorkServices } from "#fixtures/real-work/services";
-import { serveSdk } from "./serve-sdk.ts";
+import { LARGE_SESSIONS, serveSdk } from "./serve-sdk.ts";
 import { countArrival } from "./services.ts";
 
 /** Asks a mailbox to send messages to another one, numbered from `first`. */
@@ -22,8 +22,6 @@ interface Message {
 
 /** The clients have other seeds, so that no step repeats its input. */
 const SEED = 1_000;
-/** With Node's default of 10 MB, a session refuses streams while it holds a few documents. */
-const SESSION_MEGABYTES = 1_000;
 
 const { checksum } = jsonPayloads(SEED);
 let nextNumber = 0;
@@ -47,4 +45,4 @@ const mailbox = restate.object({
   },
 });
 
-serveSdk([...realWorkServices(SEED), mailbox], { maxSessionMemory: SESSION_MEGABYTES });
+serveSdk([...realWorkServices(SEED), mailbox], LARGE_SESSIONS);

@@ -5,6 +5,9 @@ import { serveParent } from "./services.ts";
 
 type Services = Parameters<typeof createEndpointHandler>[0]["services"];
 
+/** With Node's default of 10 MB, a session refuses streams while it holds a few documents. */
+export const LARGE_SESSIONS = { maxSessionMemory: 1_000 };
+
 /** Serves handlers of the official SDK on the port that the command line names. */
 export function serveSdk(services: Services, options: ServerOptions = {}): void {
   const port = Number(process.argv[2]);

@@ -17,6 +17,7 @@ import type {
 } from "./jobs.ts";
 import { COUNTER_KEYS } from "./jobs.ts";
 import { MixedLoad } from "./mixed-load.ts";
+import { runPaced } from "./paced-load.ts";
 import { nextRealRequestOf } from "./real-requests.ts";
 
 const SAMPLES_MAX = 2_000_000;
@@ -240,6 +241,7 @@ let mixed: MixedLoad | undefined;
 
 async function resultOf(job: AnyJob): Promise<AnyResult> {
   if (job.kind === "job") return new Run(job).execute();
+  if (job.kind === "paced") return runPaced(job);
   if (job.kind === "check") return check(job);
   if (job.kind === "start") return mixed?.execute();
   mixed = new MixedLoad(job);

@@ -11,7 +11,7 @@ export const REAL_WORKLOADS = ["order", "chat", "document"] as const;
 /** These calls have payloads of real sizes, and the generator checks each answer. */
 export interface RealRequests {
   readonly kind: "real";
-  readonly workload: (typeof REAL_WORKLOADS)[number];
+  readonly workload: (typeof REAL_WORKLOADS)[number] | "large-document";
   readonly isIncompressible: boolean;
   /** Names the server, whose chats the generator follows from job to job. */
   readonly ledger: string;
@@ -87,7 +87,27 @@ export interface StartJob {
   readonly kind: "start";
 }
 
-export type AnyJob = Job | CheckJob | MixedJob | StartJob;
+export interface Traffic {
+  readonly requests: RealRequests;
+  readonly perSecond: number;
+  /** Without this, the calls come at random times. */
+  readonly isEven?: boolean;
+}
+
+/** Sends calls at fixed rates, without waiting for earlier answers. */
+export interface PacedJob {
+  readonly kind: "paced";
+  readonly ports: readonly number[];
+  readonly measured: Traffic;
+  readonly beside: readonly Traffic[];
+  readonly durationMs: number;
+}
+
+export interface PacedResult extends Pick<JobResult, "errors" | "firstError"> {
+  readonly latenciesMs: readonly number[];
+}
+
+export type AnyJob = Job | PacedJob | CheckJob | MixedJob | StartJob;
 
 interface Answers {
   readonly count: number;
@@ -125,7 +145,7 @@ export interface CheckResult {
   readonly differences: readonly string[];
 }
 
-export type AnyResult = JobResult | CheckResult | MixedResult | undefined;
+export type AnyResult = JobResult | PacedResult | CheckResult | MixedResult | undefined;
 
 /** Told by the generator to whoever started it. */
 export type GeneratorReport =

@@ -1,13 +1,21 @@
 /** Serializes the calls of the real workloads for the load generator. */
 import { type Call, Chat, documentCall, orderCall } from "#fixtures/real-work/calls";
-import { jsonPayloads, type Payloads, RANDOM_PAYLOADS } from "#fixtures/real-work/payloads";
+import {
+  jsonPayloads,
+  largePayloads,
+  type Payloads,
+  RANDOM_PAYLOADS,
+} from "#fixtures/real-work/payloads";
 import { serialize } from "./http-client.ts";
 import { CHATS, type NextRequest, type RealRequests } from "./jobs.ts";
+
+const LARGE_PAYLOADS = largePayloads(1);
 
 /** The inputs repeat only after more bytes than a codec looks back. */
 const INPUTS = {
   order: { count: 2_000, create: orderCall },
   document: { count: 32, create: documentCall },
+  "large-document": { count: 8, create: () => documentCall(LARGE_PAYLOADS) },
 };
 
 /** A source outlives its job, since the chats go on in the next round. */

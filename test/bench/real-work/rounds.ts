@@ -5,14 +5,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type ClusterOptions, TestCluster } from "../../faults/failover/cluster.ts";
 import { createNetwork } from "../../faults/failover/network.ts";
 import { Deployment, Generator } from "../helpers.ts";
-import { CHATS, type Job, type JobResult, type RealRequests } from "../load/jobs.ts";
+import { CHATS, type Job, type JobResult, type PacedJob, type RealRequests } from "../load/jobs.ts";
 import { portOf } from "../nodes.ts";
 import { watchPeerBytes } from "../peer-bytes.ts";
 import { cpuMs, machineDiskBytes, peakBytes, totalCpuMs, watchOthers } from "../process-usage.ts";
 import { warmUp } from "../warm-up.ts";
 import type { Measurement, Turn } from "./figures.ts";
 
-const CLIENTS = { order: 64, chat: 32, document: 8 };
+const CLIENTS = { order: 64, chat: 32, document: 8, "large-document": 1 };
 const PARTITIONS = 12;
 const DEPLOYMENT_PORT_OFFSET = 8;
 const FIRST_TURNS_MS_MAX = 60_000;
@@ -23,6 +23,8 @@ export interface Plan extends Pick<RealRequests, "workload" | "isIncompressible"
   readonly rounds: number;
   readonly seconds: number;
   readonly warmUpSeconds: number;
+  /** Replaces the warm-up by a load of this length. */
+  readonly fixedLoadMs?: number | undefined;
 }
 
 interface Contender {
@@ -31,7 +33,7 @@ interface Contender {
   readonly turns: Turn[];
 }
 
-type ServerChoice = Omit<ClusterOptions, "network" | "partitionCount">;
+export type ServerChoice = Omit<ClusterOptions, "network" | "partitionCount">;
 
 /** Owns the generator, the deployment and the servers of one measurement. */
 export class RealWorkBench {
@@ -65,10 +67,23 @@ export class RealWorkBench {
     return cluster;
   }
 
+  async warmUp(plan: Plan): Promise<void> {
+    for (const contender of this.#contenders) await this.#warmUp(contender, plan);
+  }
+
+  /** Gives one server a turn at fixed rates, and returns the latencies of the measured calls. */
+  async runPaced(server: string, job: Omit<PacedJob, "kind" | "ports">) {
+    const contender = this.#contenders.find((each) => each.server === server) as Contender;
+    const result = await this.#generator.runPaced({ ...job, ports: portsOf(contender.cluster) });
+    this.#check(contender, "latency", result);
+    await this.#whenQuiet(contender);
+    return result.latenciesMs;
+  }
+
   /** Returns a measurement for each server, in the order in which they were added. */
   async measure(plan: Plan): Promise<readonly Measurement[]> {
     const contenders = this.#contenders;
-    for (const contender of contenders) await this.#warmUp(contender, plan);
+    await this.warmUp(plan);
     for (let round = 0; round < plan.rounds; round++) {
       for (const contender of round % 2 === 0 ? contenders : contenders.toReversed()) {
         contender.turns.push(await this.#takeTurn(contender, plan));
@@ -91,6 +106,10 @@ export class RealWorkBench {
     // The first turn of a chat loads its history, and so costs more than later ones.
     if (plan.workload === "chat") {
       await this.#run(contender, plan, { durationMs: FIRST_TURNS_MS_MAX, total: CHATS });
+    }
+    if (plan.fixedLoadMs !== undefined) {
+      await this.#run(contender, plan, { durationMs: plan.fixedLoadMs });
+      return await this.#whenQuiet(contender);
     }
     const warmth = await warmUp({
       label: `${server} (${plan.workload})`,
@@ -135,7 +154,7 @@ export class RealWorkBench {
     end: Pick<Job, "durationMs" | "total">,
   ): Promise<JobResult> {
     const result = await this.#generator.run({
-      ports: cluster.nodes.map(({ addresses }) => portOf(addresses.ingress)),
+      ports: portsOf(cluster),
       serverPids: [],
       clients: CLIENTS[workload],
       requests: { kind: "real", workload, isIncompressible, ledger: server },
@@ -143,14 +162,21 @@ export class RealWorkBench {
       countsDrain: true,
       ...end,
     });
+    this.#check({ server, cluster }, workload, result);
+    return result;
+  }
+
+  #check(
+    { server, cluster }: Omit<Contender, "turns">,
+    workload: string,
+    { errors, firstError }: Pick<JobResult, "errors" | "firstError">,
+  ): void {
     const ended = cluster.nodes.find((node) => !node.process.isRunning);
     if (ended !== undefined) {
       throw new Error(`A node of ${server} has ended\n${cluster.logTail(ended.index)}`);
     }
-    const { errors, firstError } = result;
     if (errors > 0)
       this.errors.push(`${workload}, ${server}: ${errors} errors, first: ${firstError}`);
-    return result;
   }
 
   /** Waits for flushes and compactions, which belong to the turn that has caused them. */
@@ -164,6 +190,10 @@ export class RealWorkBench {
     }
     console.error(`${server} is STILL BUSY after its turn, which distorts the next one`);
   }
+}
+
+function portsOf({ nodes }: TestCluster): readonly number[] {
+  return nodes.map(({ addresses }) => portOf(addresses.ingress));
 }
 
 function pidsOf({ nodes }: TestCluster): readonly number[] {
