@@ -16,9 +16,7 @@ const filename = import.meta.filename.replace(/\.mjs$/, "-code.mjs");
 const [name, KINDS] = chooseFile();
 const compiledFile = `${import.meta.dirname}/${name}-${process.version}-${process.arch}`;
 
-const code = fs.readFileSync(filename);
-const codeSum = crc32(code);
-let { script, keptKinds } = compile(readCompiled());
+let { script, codeSum, keptKinds } = compile();
 
 script.runInThisContext()(import.meta.url, createRequire(import.meta.url), keepCompiled);
 
@@ -29,12 +27,16 @@ function chooseFile() {
   return ["compiled-commands", ["help", "command", "node-port-command"]];
 }
 
-function compile(found) {
+/** The bytes of the code are a local variable, since they would keep 10 MB for the whole run. */
+function compile() {
+  const code = fs.readFileSync(filename);
+  const codeSum = crc32(code);
+  const found = readCompiled(codeSum);
   const script = new Script(code.latin1Slice(), { filename, cachedData: found?.compiled });
-  return { script, keptKinds: script.cachedDataRejected === false ? found.kinds : 0 };
+  return { script, codeSum, keptKinds: script.cachedDataRejected === false ? found.kinds : 0 };
 }
 
-function readCompiled() {
+function readCompiled(codeSum) {
   try {
     const file = fs.readFileSync(compiledFile);
     const compiled = file.subarray(HEADER_BYTES);
