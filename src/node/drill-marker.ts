@@ -25,6 +25,6 @@ export function refuseDrill({ baseFolder, folderName }: StetConfiguration["node"
   const text =
     "This data is from a restore drill. As a server it would write to production's change feed " +
     'and dead letters. For another drill, run "stet backup restore" again. If production is ' +
-    `gone for good and this copy replaces it, delete "${file}"`;
+    `permanently gone and this copy replaces it, delete "${file}"`;
   throw new ClusterError("DATA_DIRECTORY_MISMATCH", text, { details: { file } });
 }

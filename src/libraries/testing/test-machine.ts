@@ -89,6 +89,8 @@ export class TestMachine {
         openSuspects: () => undefined,
         connect,
         watchProcess: () => async () => IDLE_PROCESS,
+        // The clock of a test must not pass work that runs in another thread.
+        precompress: () => undefined,
         openPorts: () => testPorts,
         end: (error) => {
           throw error;

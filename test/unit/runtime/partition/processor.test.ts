@@ -64,7 +64,7 @@ test.each(["isHeld", "isOverloaded"] as const)(
     expect(processor.hasUnappliedReports).toBe(false);
     group[flag] = true;
     invoker.finish(id);
-    if (flag === "isHeld") expect(processor.hasUnappliedReports).toBe(true);
+    expect(processor.hasUnappliedReports).toBe(true);
 
     await group.elect(undefined);
     expect(processor.hasUnappliedReports).toBe(true);
@@ -91,6 +91,26 @@ test("a report waits while the log is full, and a pause waits for it", async () 
   processor.onCapacity();
 
   expect([commands().at(-1), hasLost()]).toMatchObject([{ afterStep: true }, false]);
+});
+
+test.each([
+  [7, ["invoke", "pause-invocation", "invoke"]],
+  [6, ["invoke", "invoke", "pause-invocation"]],
+])("in format %i, a large call and a later request give %j", async (format, kinds) => {
+  const { cluster, host, commands } = await start(format);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  cluster.compressing = promise;
+  const change = { target: target({ handler: "hold" }), payload: new Uint8Array(2e6) };
+  const large = request(idIn(0, "large"), change);
+  const send = { kind: "append-invocation", request: large, mode: "send", fresh: true } as const;
+
+  const sending = host.request(large.id, send);
+  await host.request(id, PAUSE);
+  resolve();
+  await sending;
+
+  const logged = commands().map(({ kind }) => kind);
+  expect(logged.filter((kind) => kinds.includes(kind))).toEqual(kinds);
 });
 
 test("a pause waits for a step that an earlier leader runs", async () => {

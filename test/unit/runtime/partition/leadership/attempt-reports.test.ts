@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { NODE_LOST, NODE_STOPPED } from "#core/journal/index";
 import { errorFingerprint } from "#core/model/index";
 import { ASK, failed } from "#fixtures/limit-events";
-import { local, output, PIN } from "#fixtures/partition-commands";
+import { local, output, PIN, run, runResult } from "#fixtures/partition-commands";
 import {
   type AttemptReport,
   AttemptReports,
@@ -37,6 +37,7 @@ function lead(format = 7, encryption?: object) {
   const services = {
     invoker,
     format: () => node.format,
+    precompress: () => Promise.resolve(),
     encryption: () => encryption,
     metrics: { onStepsCutOff },
   };
@@ -88,6 +89,21 @@ test("reports that wait for the log keep their order, and hold their bytes until
   backlog.wake();
 
   expect([log.map(({ sequence }) => sequence), node.heldBytes]).toEqual([[1, 2], 0]);
+});
+
+test.each([
+  ["result", runResult(1, "x".repeat(2e6))],
+  ["command", { ...run(1), body: new Uint8Array(2e6) }],
+])("a large %s waits for its compression, and later reports wait behind it", async (_, event) => {
+  const { reports, report, node, log } = lead();
+  report(event);
+  report();
+  expect([log.length, reports.areWaiting]).toEqual([0, true]);
+
+  await Promise.resolve();
+
+  expect(log.map(({ sequence }) => sequence)).toEqual([1, 2]);
+  expect([node.heldBytes, reports.areWaiting]).toEqual([0, false]);
 });
 
 test("after the leadership, waiting and new reports are forwarded", () => {
