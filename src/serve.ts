@@ -10,6 +10,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { delayAlignedToSecondMs } from "#base/next-second";
 import type { ServerArguments } from "#cli/program";
+import type { Conditions } from "#core/conditions/condition-table";
 import { markDrill, refuseDrill } from "#node/drill-marker";
 import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
@@ -100,7 +101,7 @@ export async function serve(
   const loaded = await load(request, companion);
   if (loaded === undefined) return 1;
   const { machinePart } = request;
-  const { values, notices, former } = loaded;
+  const { values, notices } = loaded;
   const machine = withJoinAddress(loaded.configuration);
   const configuration = machinePart === undefined ? machine : configureWorker(machine, machinePart);
   if (request.dumpConfiguration) {
@@ -116,13 +117,8 @@ export async function serve(
   const { logger, metrics, conditions } = openTelemetry(configuration, companion);
   stopOnDefect(logger);
   logWarnings(logger);
-  if (former !== undefined) conditions.report("DATA_IN_FORMER_PLACE", { detail: former });
-  // Report the settings that are not honoured. If a machine runs several nodes, only the first
-  // reports them.
-  const unkept = (machinePart?.index ?? 1) === 1 ? notices.filter(({ weakens }) => weakens) : [];
-  for (const { key, message } of unkept) {
-    conditions.report("SETTING_NOT_KEPT", { setting: key, detail: message });
-  }
+  const isFirstNode = (machinePart?.index ?? 1) === 1;
+  const unkept = reportConfiguration(conditions, loaded, isFirstNode);
   const link = machinePart && new ParentProcessLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
   if (link === undefined) {
@@ -162,7 +158,7 @@ export async function serve(
       version: VERSION,
       certificates,
       ...protectionOptionsOf(configuration, request.production),
-      lostNodes: (machinePart?.index ?? 1) === 1 ? request.lostNodes : [],
+      lostNodes: isFirstNode ? request.lostNodes : [],
       trustsClock: request.trustsClock,
       isDrill: companion?.isDrill,
       signal: stopping.signal,
@@ -184,6 +180,20 @@ export async function serve(
   await stop;
   const { shutdownTimeoutMs } = configuration.node;
   return await closeWithin(node, shutdownTimeoutMs, { logger, awaitsSteps: !companion });
+}
+
+/** Returns the settings that are not honoured. Only a machine's first node reports them. */
+function reportConfiguration(
+  conditions: Conditions,
+  { former, notices }: LocatedConfiguration,
+  isFirstNode: boolean,
+): LocatedConfiguration["notices"] {
+  if (former !== undefined) conditions.report("DATA_IN_FORMER_PLACE", { detail: former });
+  const unkept = isFirstNode ? notices.filter(({ weakens }) => weakens) : [];
+  for (const { key, message } of unkept) {
+    conditions.report("SETTING_NOT_KEPT", { setting: key, detail: message });
+  }
+  return unkept;
 }
 
 function logStart(logger: Logger, { clusterName, nodeName }: StetConfiguration["node"]): void {

@@ -3,6 +3,8 @@ import { SYNC_MS_MIN } from "./judge-fitness.ts";
 /** The typical duration of a write is the median of the seconds with writes, among this many. */
 const WINDOW_SECONDS = 8;
 const SECONDS_MIN = 4;
+/** After a slow write, a quiet node probes its disk for this long. */
+const DOUBT_SECONDS = 12;
 /** A larger write is slow on a sound disk too. */
 const WRITE_BYTES_MAX = 256 * 1024;
 
@@ -35,7 +37,7 @@ export class DiskMeter {
     this.stallMs = 0;
     if (bytes > WRITE_BYTES_MAX) return;
     this.#fastestMs = Math.min(durationMs, this.#fastestMs ?? durationMs);
-    if (this.#fastestMs >= SYNC_MS_MIN && !isProbe) this.#doubtSeconds = WINDOW_SECONDS;
+    if (this.#fastestMs >= SYNC_MS_MIN && !isProbe) this.#doubtSeconds = DOUBT_SECONDS;
   }
 
   /**

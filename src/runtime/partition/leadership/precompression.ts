@@ -14,7 +14,11 @@ export function precompressCommand(
   command: Command,
   services: Services,
 ): Promise<void> | undefined {
-  if (command.kind === "invoke") return start(command.request.payload, services);
+  if (command.kind === "invoke") {
+    // Later calls would overtake this one, which neither a key nor flow control allows.
+    const { target, flow, limitKey, payload } = command.request;
+    return (target.key ?? flow ?? limitKey) === undefined ? start(payload, services) : undefined;
+  }
   if (command.kind !== "attempt-event") return undefined;
   // Payloads finish in the order in which they start.
   let last: Promise<void> | undefined;

@@ -51,10 +51,10 @@ test.each([
 
 test.each([
   ["199", 0],
-  ["200", 8],
+  ["200", 12],
   ["9 200", 0],
   ["probe 200", 0],
-  ["probe 200 200", 8],
+  ["probe 200 200", 12],
 ])("the writes %s leave a doubt for %i s", (writes, seconds) => {
   const meter = new DiskMeter();
   for (const write of writes.split(" ")) {

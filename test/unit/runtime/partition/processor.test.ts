@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { assertPresent } from "#base/assert";
 import { decodeRecord } from "#core/records/command-codec";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
-import { request, target } from "#fixtures/partition-commands";
+import { objectTarget, request, target } from "#fixtures/partition-commands";
 import { FlushSchedule } from "#runtime/partition/flush-schedule";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 
@@ -94,14 +94,16 @@ test("a report waits while the log is full, and a pause waits for it", async () 
 });
 
 test.each([
-  [7, ["invoke", "pause-invocation", "invoke"]],
-  [6, ["invoke", "invoke", "pause-invocation"]],
-])("in format %i, a large call and a later request give %j", async (format, kinds) => {
+  [7, {}, true],
+  [6, {}, false],
+  [7, { target: objectTarget("") }, false],
+  [7, { limitKey: "a" }, false],
+])("in format %i, a large call with %j is overtaken: %s", async (format, fields, isOvertaken) => {
   const { cluster, host, commands } = await start(format);
   const { promise, resolve } = Promise.withResolvers<void>();
   cluster.compressing = promise;
   const change = { target: target({ handler: "hold" }), payload: new Uint8Array(2e6) };
-  const large = request(idIn(0, "large"), change);
+  const large = request(idIn(0, "large"), { ...change, ...fields });
   const send = { kind: "append-invocation", request: large, mode: "send", fresh: true } as const;
 
   const sending = host.request(large.id, send);
@@ -110,7 +112,7 @@ test.each([
   await sending;
 
   const logged = commands().map(({ kind }) => kind);
-  expect(logged.filter((kind) => kinds.includes(kind))).toEqual(kinds);
+  expect(logged.lastIndexOf("invoke") > logged.indexOf(PAUSE.kind)).toBe(isOvertaken);
 });
 
 test("a pause waits for a step that an earlier leader runs", async () => {
