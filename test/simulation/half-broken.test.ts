@@ -142,6 +142,19 @@ test.each<[string, (servers: readonly SimServer[]) => void]>([
   expect(servers.flatMap(namedBy)).toEqual([]);
 });
 
+test.each([1, 2, 3])("no leader changes when all busy disks become slow, seed %i", async (seed) => {
+  const trial = new HalfBrokenTrial(seed);
+  const servers = await trial.start();
+  trial.call({ keys: 3, pauseMs: 700 });
+  await trial.world.runFor(12_000);
+  const terms = trial.terms();
+
+  for (const server of servers) slowDisk(server);
+  await trial.world.runFor(15_000);
+
+  expect(trial.terms()).toEqual(terms);
+});
+
 // Such links stall for seconds at times, so Raft's own timeouts may still cause an election.
 test("no node is unfit while all links lose packets", async () => {
   const trial = new HalfBrokenTrial(5);

@@ -181,3 +181,10 @@ test.each([
     othersFigure && expect.objectContaining({ othersFigure }),
   );
 });
+
+test.each([
+  [{ doubtsDisk: true }, "fit"],
+  [{ doubtsDisk: true, isOnProbation: true }, "disk-slow"],
+])("beside a witness with %j, a node with a slow disk is %s", (witness, verdict) => {
+  expect(judge({ syncMs: 200, doubtsDisk: true }, witness, {})[0]).toBe(verdict);
+});
