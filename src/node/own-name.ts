@@ -13,7 +13,7 @@ import { encodeFolderName, type StetConfiguration } from "#platform/config/index
 import { PORTS } from "#platform/listener/ports";
 
 /** A data directory has a log once its node belongs to a cluster. */
-const LOG = "log-store";
+export const LOG = "log-store";
 const MARKER = ".cluster-marker";
 /** File systems keep these folders at the top of a volume, and often let nobody read them. */
 const OF_FILE_SYSTEM = /^([.$#@]|lost\+found$|System Volume Information$)/;

@@ -147,8 +147,9 @@ export const CLUSTER_ERRORS = defineErrors<ClusterErrorCode>({
   },
   DATA_DIRECTORY_MISMATCH: {
     status: 409,
-    meaning: "The data directory belongs to another node or cluster, or is incomplete",
-    advice: "Start with the directory that belongs to the node, or with an empty one",
+    meaning:
+      "The data directory belongs to another node, cluster or restore drill, or is incomplete",
+    advice: "Start with the node's own directory, or an empty one",
   },
   FORMAT_UNSUPPORTED: {
     status: 409,

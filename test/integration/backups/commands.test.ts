@@ -218,6 +218,12 @@ test("a drill with production's configuration has the moment, runs nothing, and 
     exitCode: 1,
     output: expect.stringMatching(/^\[DATA_DIRECTORY_MISMATCH\] .* restore drill.*node-1.\.drill"/),
   });
+  const other = ["-c", "production.toml", "--base-dir", data, "--node-name", "other"];
+  expect(await stetWithNode("server", ...other)).toEqual({
+    exitCode: 1,
+    output: expect.stringMatching(/^\[DATA_DIRECTORY_MISMATCH\] .*node-1" is from a restore drill/),
+  });
+  expect(existsSync(join(data, "other"))).toBe(false);
 });
 
 test("a restore refuses production's folder, and does not run unpaused without a yes", async () => {
