@@ -46,15 +46,16 @@ export async function findAnsweredCalls<Id extends string>(
 }
 
 /**
- * Tells whether a restart has taken over the work of a call, or of the run that answered it. That
+ * Returns the restart that has taken over the work of a call, or of the run that answered it. That
  * run may be in another partition, so the call's own partition cannot tell.
  */
-export async function isRestarted<Id extends string>(
+export async function findRestart<Id extends string>(
   viewOf: ViewReader<Id, InvocationView>,
   id: Id,
-): Promise<boolean> {
+): Promise<string | undefined> {
   const view = await viewOf(id);
-  if (view?.superseded_by !== undefined) return true;
+  if (view?.superseded_by !== undefined) return view.superseded_by;
   const run = view?.answered_by ? await viewOf(view.answered_by as Id) : undefined;
-  return run !== undefined && (run.superseded_by !== undefined || run.restarted_from === run.id);
+  if (run === undefined) return undefined;
+  return run.superseded_by ?? (run.restarted_from === run.id ? run.id : undefined);
 }

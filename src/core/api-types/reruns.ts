@@ -1,8 +1,11 @@
 /** The rules for reruns that the server, the commands and the console share. */
 
-/** The sentence that goes with each restart under a new id. */
+/**
+ * The sentence that goes with each restart under a new id. It has a condition because nothing
+ * stored tells a key that the server generated from a caller's own ULID.
+ */
 export const OLD_RESULT_NOTICE =
-  "An idempotency key keeps giving the old result. For a failed call, " +
+  "If the caller sent an idempotency key, it keeps giving the old result. For a failed call, " +
   '"stet invocations rerun ID --keep-key" gives the key the new one instead';
 
 export interface EndedCall {

@@ -2,15 +2,20 @@
 import { createServer, type Http2Server } from "node:http2";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { forEachLimited } from "#async/for-each-limited";
 import type { BulkOperationPreview, BulkOperationStatus } from "#core/api-types/bulk";
 import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
 import { until } from "#fixtures/back-off";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
-import { outputOf } from "#fixtures/run-built";
+import { outputOf, runBuilt } from "#fixtures/run-built";
 
 const JSON_TYPE = { "content-type": "application/json" };
 const RESTARTED = { code: "INVOCATION_ALREADY_RESTARTED" };
+const ALL_RESTARTED = {
+  exitCode: 4,
+  stderr: expect.stringContaining("All selected invocations were restarted already"),
+};
 const HOUR = { initialInterval: 3_600_000 };
 const shop = restate.service({
   name: "Shop",
@@ -81,6 +86,10 @@ async function ask<Answer>(method: string, path: string, body?: unknown) {
   });
   const text = await response.text();
   return { status: response.status, json: (text === "" ? {} : JSON.parse(text)) as Answer };
+}
+
+function invocations(...words: readonly string[]) {
+  return runBuilt(["invocations", ...words, "--admin", node.admin]);
 }
 
 async function send(target: string): Promise<string> {
@@ -248,7 +257,8 @@ describe.each([
       const begun = await ask<BulkOperationStatus>("POST", "/stet/operations", body);
       expect([preview.json, await ended(begun.json.id)]).toMatchObject([refused, refused]);
     }
-    await expect(command(...words)).rejects.toThrow("restarted already");
+    await expect(command(...words)).rejects.toMatchObject(ALL_RESTARTED);
+    expect((await invocations("rerun", `${ids.at(-1)}`)).stderr).toContain("already, as inv_");
   });
 });
 
@@ -318,7 +328,7 @@ describe("an operation on a filter", () => {
     await Promise.all([
       ...[1, 2, 3].map(() => ask("PATCH", `/invocations/${ids[0]}/restart-as-new?once=true`)),
       outputOf([...line, "--admin", node.admin]).catch((error: Error) => {
-        expect(error.message).toContain("restarted already");
+        expect(error).toMatchObject(ALL_RESTARTED);
       }),
       ended(json.id),
     ]);
@@ -330,6 +340,47 @@ describe("an operation on a filter", () => {
       body: JSON.stringify({ query }),
     });
     expect(await answer.json()).toHaveProperty("rows.length", 3);
+  });
+
+  test("names a call's restart before the prompt for another, and in its description", async () => {
+    const id = await send("Shop/refuse");
+    await untilIn([id], ["completed"]);
+    const first = await invocations("restart", id, "--yes", "--json");
+    const newId = JSON.parse(first.stdout).invocations[0].new_invocation_id;
+
+    expect(first.stderr).not.toContain("already");
+    expect.soft(first.stderr).toContain("If the caller sent an idempotency key");
+    for (const verb of ["restart", "rerun"]) {
+      expect.soft(await invocations(verb, id)).toMatchObject({
+        exitCode: 3,
+        stderr: expect.stringContaining(`${id} was restarted already, as ${newId}`),
+      });
+    }
+    expect.soft((await invocations("describe", id)).stdout).toMatch(RegExp(`as +${newId}`));
+    const { stdout } = await invocations("describe", id, "--json");
+    expect(JSON.parse(stdout).superseded_by).toBe(newId);
+  });
+
+  test.each([1, 501])("the command fails in one way once all %i are restarted", async (count) => {
+    const since = new Date().toISOString();
+    await forEachLimited(Array.from({ length: count }), 16, async () => {
+      await (await fetch(`${node.ingress}/Shop/sell`, { method: "POST" })).text();
+    });
+    const words = ["handler:sell", `since:${since}`, `until:${new Date().toISOString()}`];
+    const body = { verb: "restart-as-new", show: `ended ${words.join(" ")}`, dry_run: true };
+    await expect
+      .poll(() => ask("POST", "/stet/operations", body))
+      .toHaveProperty("json.matching", count);
+    const restart = (...more: string[]) => invocations("restart", ...words, "--yes", ...more);
+    // With two idle processes, both commands select before either restarts.
+    await Promise.all([restart("--dry-run"), restart("--dry-run")]);
+
+    const both = await Promise.all([restart(), restart()]);
+
+    both.sort((left, right) => left.exitCode - right.exitCode);
+    expect.soft(both).toMatchObject([{ exitCode: 0 }, ALL_RESTARTED]);
+    for (const more of [[], ["--limit", "5"], ["--dry-run"]])
+      expect.soft(await restart(...more)).toMatchObject({ ...ALL_RESTARTED, stdout: "" });
   });
 
   test("can be stopped, and what it was refused is a filter for the next", async () => {

@@ -1,4 +1,4 @@
-import { findAnsweringInvocation, isRestarted } from "#core/api-types/answered-calls";
+import { findAnsweringInvocation, findRestart } from "#core/api-types/answered-calls";
 import type { ErrorCode } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
@@ -80,7 +80,7 @@ export async function sendInvocationOperation(
   const { invocationId } = request;
   const isOnce = request.kind === "restart-invocation" && request.once === true;
   const reply =
-    isOnce && (await isRestarted(viewReaderOf(inspection), invocationId))
+    isOnce && (await findRestart(viewReaderOf(inspection), invocationId)) !== undefined
       ? ({ kind: "refused", reason: { kind: "already-restarted" } } as const)
       : await partitions.request(invocationId, request);
   return invocationOperationOutcome(request, reply);

@@ -3,14 +3,21 @@
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
-import { findAnsweredCalls, isRestarted } from "#core/api-types/answered-calls";
+import { findAnsweredCalls } from "#core/api-types/answered-calls";
 import { OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { InvocationView } from "#core/api-types/views";
 import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
+import type { OperatorError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, tableWithScopes, withScopeOptions } from "../scope-option.ts";
 import { runBulkOperation } from "./change-many.ts";
 import { renderCountsByCause } from "./count-causes.ts";
+import {
+  ALREADY_RESTARTED,
+  allRestartedError,
+  readRestart,
+  warnIfRestarted,
+} from "./earlier-restarts.ts";
 import {
   CANCEL_ACTION,
   confirmationPromptFor,
@@ -73,6 +80,7 @@ export function changeInvocationsCommands(): Command[] {
 interface Outcome extends SelectedInvocation {
   readonly new_invocation_id?: string;
   readonly error?: string;
+  readonly code?: string;
 }
 
 async function change(
@@ -87,15 +95,14 @@ async function change(
   const find = (count: number) => findSelectedInvocations(run, { choice, verb, limit: count });
   const once = verb.name === "restart-as-new" && !isSingleId(choice);
   const matches = await find(limit);
+  if (matches.length === 0) throw noMatchError(run, verb);
   const isMany = matches.length > FEW_MAX && !given;
   const chosen = once && !isMany ? await replaceRestarted(run, matches, { find, limit }) : matches;
-  if (chosen.length === 0) throw noMatchError(run, verb);
   if (choice.kind === "query" && new Set(chosen.map(({ scope }) => scope)).size > 1) {
     run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
   }
-  if (verb.name === "restart-as-new" && (await mayHaveIdempotencyKey(run, chosen)))
-    run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
   if (isMany) return runBulkOperation(run, verb, choice);
+  if (verb.name === "restart-as-new") await warnBeforeRestart(run, chosen, once);
   const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
   // Skip the counts by cause if --limit truncated the list, since they would include invocations
   // that are not changed.
@@ -107,35 +114,47 @@ async function change(
   if (!(await run.agreeTo({ invocations: found }, list, prompt))) return 0;
   const outcomes = await applyToAll(run, verb, found, once);
   const failed = outcomes.filter((outcome) => outcome.error !== undefined);
+  const isOvertaken = outcomes.every(({ code }) => code === ALREADY_RESTARTED);
+  if (isOvertaken) throw allRestartedError();
   run.report({ invocations: outcomes }, () => describe(run, verb, outcomes));
   for (const { id, error } of failed) run.terminal.note(`${id}: ${error}`);
   const caution = once ? '. Filter by "failed", or the new invocations match too' : "";
   if (chosen.length === limit)
     run.note(`These were ${limit}; there may be more: run it again${caution}`);
-  return failed.length === 0 ? 0 : 1;
+  return failed.every(({ code }) => code === ALREADY_RESTARTED) ? 0 : 1;
 }
 
 /**
  * Replaces the matches that the server would refuse as restarted with further ones, so that a
  * repeated command with `--limit` reaches the rest.
+ * @throws OperatorError if none is left
  */
 async function replaceRestarted(
-  { client, note }: CommandRun,
+  run: CommandRun,
   first: readonly SelectedInvocation[],
   { find, limit }: { find(count: number): Promise<typeof first>; readonly limit: number },
 ): Promise<readonly SelectedInvocation[]> {
-  const viewOf = (id: string) => client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
   const restarted = new Set<string>();
   for (let count = limit, matches = first; ; count *= 2, matches = await find(count)) {
     await forEachLimited(matches, CONCURRENCY, async ({ id }) => {
-      if (!restarted.has(id) && (await isRestarted(viewOf, id))) restarted.add(id);
+      if (!restarted.has(id) && (await readRestart(run, id)) !== undefined) restarted.add(id);
     });
     const rest = matches.filter(({ id }) => !restarted.has(id));
     if (rest.length < limit && matches.length === count) continue;
+    if (rest.length === 0) throw allRestartedError();
     if (restarted.size > 0)
-      note("Left out those that were restarted already. To repeat one, name only its id");
+      run.note("Left out those that were restarted already. To repeat one, name only its id");
     return rest.slice(0, limit);
   }
+}
+
+async function warnBeforeRestart(
+  run: CommandRun,
+  chosen: readonly SelectedInvocation[],
+  once: boolean,
+): Promise<void> {
+  if (await mayHaveIdempotencyKey(run, chosen)) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
+  if (!once) for (const { id } of chosen) await warnIfRestarted(run, id);
 }
 
 async function mayHaveIdempotencyKey(
@@ -211,7 +230,7 @@ async function applyToAll(
     outcomes[position] = await client
       .call<object | undefined>(path, { method: "PATCH", query })
       .then((answer) => ({ ...chosen, ...answer }))
-      .catch((error: Error) => ({ ...chosen, error: error.message }));
+      .catch(({ message, code }: OperatorError) => ({ ...chosen, error: message, code }));
     terminal.status(`${++doneCount} of ${found.length}`);
   });
   terminal.status("");

@@ -5,11 +5,13 @@ import type {
   BulkOperationPreview,
   BulkOperationStatus,
 } from "#core/api-types/bulk";
+import { OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { CommandRun } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { tableWithScopes } from "../scope-option.ts";
 import type { ChangeInvocationsOptions } from "./change-invocations.ts";
 import { renderCountsByCause } from "./count-causes.ts";
+import { ALREADY_RESTARTED, allRestartedError } from "./earlier-restarts.ts";
 import {
   describeOperationOutcome,
   OPERATIONS_PATH,
@@ -41,6 +43,8 @@ export async function runBulkOperation(
   };
   const show = await bulkFilterFor(choice, verb, async (words) => (await preview(words)).matching);
   const previewed = await preview(show);
+  refuseAllRestarted(previewed.matching, previewed.refusals);
+  if (verb.name === "restart-as-new") run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
   const causes = await renderCountsByCause(run, show);
   const text = () => describePreview(run, previewed) + causes;
   const { matching } = previewed;
@@ -57,8 +61,14 @@ export async function runBulkOperation(
   };
   const begun = await client.call<BulkOperationStatus>(OPERATIONS_PATH, { method: "POST", body });
   const ended = await waitForBulkOperation(run, begun);
+  if (ended.state === "done") refuseAllRestarted(ended.tried, ended.refusals);
   run.report({ operation: ended }, () => describeOperationOutcome(ended));
   return ended.state === "done" && ended.refusals.every(({ code }) => isOver(verb, code)) ? 0 : 1;
+}
+
+function refuseAllRestarted(total: number, refusals: BulkOperationPreview["refusals"]): void {
+  if (refusals.some(({ code, count }) => code === ALREADY_RESTARTED && count === total))
+    throw allRestartedError();
 }
 
 /**
@@ -66,7 +76,7 @@ export async function runBulkOperation(
  * restarted before. That is normal among thousands, and not a failure.
  */
 function isOver({ name }: InvocationAction, code: string): boolean {
-  if (code === "INVOCATION_ALREADY_RESTARTED") return true;
+  if (code === ALREADY_RESTARTED) return true;
   if (code === "INVOCATION_NOT_FOUND") return name !== "resume" && name !== "restart-as-new";
   return code === "INVOCATION_ALREADY_COMPLETED" && (name === "cancel" || name === "kill");
 }

@@ -19,6 +19,7 @@ import {
 } from "../scope-option.ts";
 import { sqlLiteral } from "../sql-text.ts";
 import { adviceOnFailures, withFailureOf } from "./advice.ts";
+import { readRestart } from "./earlier-restarts.ts";
 import { printFailedAttempts, readFailedAttempts } from "./failed-attempts.ts";
 import { printFanOuts, readFanOuts } from "./fan-outs.ts";
 import { sqlConditionOfTarget } from "./invocation-filter.ts";
@@ -53,7 +54,11 @@ export function describeInvocationCommand(): Command {
       const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
       // Show `expiry` as the caller of a handler that runs because its object has expired. The SQL
       // table reports `ingress` for it.
-      const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
+      const row = {
+        ...found,
+        ...(view?.came_by === "expiry" && { invoked_by: "expiry" }),
+        superseded_by: view?.answered_by ? await readRestart(run, found.id) : view?.superseded_by,
+      };
       const { holds = [], waiting_for = [], journal_length, journal_bytes } = view ?? {};
       const holders = waiting_for.flatMap((wait) =>
         wait.kind === "limit" ? (wait.holders ?? []).map((each) => [wait.path, each] as const) : [],
@@ -198,7 +203,7 @@ function printSteps(steps: readonly JournalRow[], { table, times }: CommandRun):
 }
 
 function fieldsOf(
-  row: InvocationRow,
+  row: InvocationRow & Pick<InvocationView, "superseded_by">,
   view: InvocationView | undefined,
   { times }: CommandRun,
 ): [string, string | number][] {
@@ -220,6 +225,7 @@ function fieldsOf(
     tries: row.retry_count,
     trace: row.trace_id,
     "restarted from": row.restarted_from,
+    "restarted as": row.superseded_by,
     result: row.completion_result,
   };
   const all = Object.entries(fields);

@@ -9,6 +9,7 @@ import { parseJsonArgument, parseStepArgument } from "../calls/payloads.ts";
 import { readService } from "../registry.ts";
 import { appendScopeToName, type ScopeOptions, withScopeOptions } from "../scope-option.ts";
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
+import { warnIfRestarted } from "./earlier-restarts.ts";
 import type { InvocationRow } from "./invocation-row.ts";
 
 interface RerunOptions {
@@ -50,6 +51,7 @@ export function rerunCommand(): Command {
     const keepsKey = run.options.keepKey === true || row.target_service_ty === "workflow";
     if (keepsKey) requireReplaceable(row);
     else if (row.idempotency_key !== undefined) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
+    await warnIfRestarted(run, id);
     if (keepsKey)
       run.show("If the failed run has an onFailure that is retrying, it still follows.");
     const service =
