@@ -328,6 +328,14 @@ describe("retention", () => {
   });
 });
 
+test("a restore to a moment without an archive names the setting for one", async () => {
+  const bank = await start(ON_REQUEST);
+  await bank.backUp();
+  const atMs = Date.parse((await bank.list()).backups[0]?.time ?? "") + 3_600_000;
+
+  await expect(chooseRestorePoint(bank.store, { atMs })).rejects.toThrow("backup.continuous");
+});
+
 test("a restored cluster has the last tokens of its original, whatever the moment", async () => {
   const bank = await start(ON_REQUEST);
   await bank.backUp();

@@ -282,9 +282,13 @@ function describeChoices(
   const names = nearest.slice(0, NAMED_MAX).map(({ name, time }) => `"${name}" (${time})`);
   const windows = lists.flatMap((list) => list.windows).slice(-NAMED_MAX);
   const periods = windows.map(({ from, until }) => `, or any moment from ${from} to ${until}`);
+  const lacksArchive = atMs !== undefined && windows.length === 0;
+  const remark = lacksArchive
+    ? ". Other moments need a log that backup.continuous has archived"
+    : "";
   return (
     `There is no ${usable}backup${named}${reaching} in ${root.location}. You can restore ` +
-    `${names.join(", ")}${periods.join("")}`
+    `${names.join(", ")}${periods.join("")}${remark}`
   );
 }
 
