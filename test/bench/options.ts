@@ -36,6 +36,8 @@ const TAKEN_BY = {
   latency: [...ROUND_OPTIONS, "real-work", "targets", "nodes", "encryption"],
   threads: [...ROUND_OPTIONS, "clients"],
 };
+/** The server refuses a higher `worker.threads`. */
+const THREADS_MAX = 64;
 const SINGLES = ["stet", "oracle", "baseline", "none"];
 
 export const HELP = `Usage: node test/bench/run.ts [options]
@@ -240,12 +242,12 @@ export function parseOptions(parameters: readonly string[]): Options | "help" {
     isEncrypted: values.encryption,
     targets: mode === "profile" ? ["stet"] : list("targets", targets, ["oracle", "stet"]),
     deployments: list("deployment", values.deployment ?? fallback.deployment, ["light", "sdk"]),
-    clients: (values.clients ?? fallback.clients).split(",").map((text) => number("clients", text)),
-    rounds: number("rounds", values.rounds ?? fallback.rounds),
+    clients: (values.clients ?? fallback.clients).split(",").map((text) => whole("clients", text)),
+    rounds: whole("rounds", values.rounds ?? fallback.rounds),
     seconds: number("seconds", values.seconds ?? fallback.seconds),
     warmUpSeconds: number("warm-up", values["warm-up"] ?? (isRealWork ? "20" : "150")),
-    portBase: number("port-base", values["port-base"]),
-    nodeCount: number("nodes", values.nodes ?? "1"),
+    portBase: whole("port-base", values["port-base"]),
+    nodeCount: whole("nodes", values.nodes ?? "1"),
     singles: list("singles", values.singles ?? (values.profile ? "none" : undefined), SINGLES),
     baseline: values.baseline,
     isProfiled: values.profile,
@@ -307,20 +309,21 @@ function parse(parameters: readonly string[]) {
 }
 
 function refuseOthers(mode: Options["mode"], given: readonly string[]): void {
-  if (given.includes("cold") && (mode !== "real-work" || given.includes("warm-up"))) {
-    throw new UsageError("--cold needs --real-work, without --latency or --warm-up");
+  if (mode === "latency" || mode === "threads") {
+    const other = given.find((name) => name !== mode && !TAKEN_BY[mode].includes(name));
+    if (other !== undefined) throw new UsageError(`--${mode} does not take --${other}`);
   }
-  if (mode !== "latency" && mode !== "threads") return;
-  const other = given.find((name) => name !== mode && !TAKEN_BY[mode].includes(name));
-  if (other !== undefined) throw new UsageError(`--${mode} does not take --${other}`);
+  if (!given.includes("cold")) return;
+  if (mode !== "real-work") throw new UsageError("--cold needs --real-work");
+  if (given.includes("warm-up")) throw new UsageError("--cold does not take --warm-up");
 }
 
 function readThreads({ threads, clients }: ReturnType<typeof parse>["values"]): readonly number[] {
   if (threads === undefined) return [];
   if (clients?.includes(",")) throw new UsageError("--threads takes one number as --clients");
-  const counts = threads.split(",").map((text) => number("threads", text));
-  if (counts.every(Number.isInteger)) return [...new Set(counts)];
-  throw new UsageError(`--threads needs whole numbers, not "${threads}"`);
+  const counts = threads.split(",").map((text) => whole("threads", text));
+  if (counts.every((count) => count <= THREADS_MAX)) return [...new Set(counts)];
+  throw new UsageError(`--threads takes at most ${THREADS_MAX}, as in 1,2,4,8, not "${threads}"`);
 }
 
 function pickMode(values: ReturnType<typeof parse>["values"]): Options["mode"] {
@@ -362,6 +365,12 @@ function one<Name extends string>(option: string, name: string, known: readonly 
   const match = known.find((candidate) => candidate === name);
   if (match !== undefined) return match;
   throw new UsageError(`--${option} knows ${known.join(", ")}, and not "${name}"`);
+}
+
+function whole(option: string, text: string): number {
+  const value = number(option, text);
+  if (Number.isInteger(value)) return value;
+  throw new UsageError(`--${option} needs a whole number, not "${text}"`);
 }
 
 function number(option: string, text: string): number {
