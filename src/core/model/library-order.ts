@@ -12,6 +12,7 @@ export const ORDER_HEADER = "stet-library-order";
 /**
  * The libraries declare this for new calls. It is the order 2 of 0.6.0, but hashes a limit's key
  * that looks like a hash, releases a finished step's permit with its cost, and explains a fan-out's
- * expired item. Calls without an order have that of 0.5.0.
+ * expired item. It also checks durations, and adds remedies to errors that a handler can catch.
+ * Calls without an order have that of 0.5.0.
  */
 export const ORDER = "3";

@@ -40,6 +40,6 @@ export function warn(text: string): void {
   console.warn(`[stet] ${text}`);
 }
 
-function unknownOf(options: object, known: string): string[] {
+export function unknownOf(options: object, known: string): string[] {
   return Object.keys(options).filter((name) => !known.split(", ").includes(name));
 }

@@ -2,7 +2,8 @@
  * Branches that await timers or requests can reach their steps in another order in a replay. If
  * those steps have one name, the SDK sees no difference. So such a step marks its result with its
  * branch, and a replay compares that. Not every result can have a mark, so all such steps also get
- * a warning.
+ * a warning. Calls of an older order get the same checks: a false alarm fails an attempt, while a
+ * missed swap gives one branch another's result, and can repeat a step.
  */
 import type { RunStep, Serde } from "#libraries/client/stream-types";
 import {

@@ -11,6 +11,7 @@ import { Job, type JobSettings } from "./job.ts";
 import type { SelectedLimit } from "./limit.ts";
 import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
 import type { ListOptions, ValuesOf } from "./lists.ts";
+import { hasNewestOrder } from "./order.ts";
 import { readBudget } from "./permits.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
@@ -159,12 +160,18 @@ function createExtension(context: restate.Context, scheduler: Scheduler): object
 function createOverrides(context: restate.Context, job: Job) {
   type Action = () => unknown;
   return {
-    sleep: (end: Date | number, name?: string) => context.sleep(sleepDuration(end), name),
+    sleep: (end: Date | number, name?: string) =>
+      context.sleep(sleepDuration(end, hasNewestOrder(context)), name),
     run(first: string | Action, action?: Action, options?: object) {
       warnOfUnknown(options, "context.run", RUN_OPTIONS);
-      if (typeof first === "string") return job.run(first, action as Action, options);
-      if (action) throw new TypeError("context.run needs a name before an action with options");
-      return job.run("", first);
+      const isNamed = typeof first === "string";
+      if (isNamed && typeof action === "function") return job.run(first, action, options);
+      if (typeof first === "function" && !action) return job.run("", first, options);
+      if (!isNamed && action && hasNewestOrder(context)) {
+        throw new TypeError("context.run needs a name before an action with options");
+      }
+      // The SDK refuses these parameters before it writes anything.
+      return context.run(first as string, action as Action);
     },
   };
 }

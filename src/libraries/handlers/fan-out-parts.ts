@@ -9,7 +9,7 @@
 import * as restate from "@restatedev/restate-sdk/fetch";
 import { JSON_SERDE, JSON_SERDES } from "#libraries/client/json-serde";
 import { streamCall } from "#libraries/client/streamed-step";
-import { hasNewestOrder } from "./permits.ts";
+import { hasNewestOrder } from "./order.ts";
 
 const PART_ITEMS = 32;
 const PARTS_MAX = 25;

@@ -2,8 +2,8 @@
 import { type Context, type ServiceDefinition, TerminalError } from "@restatedev/restate-sdk/fetch";
 import type { StreamEnd } from "#libraries/client/stream-types";
 import { streamCall } from "#libraries/client/streamed-step";
-import { refuseUnknown } from "./checks.ts";
 import { callPart } from "./fan-out-parts.ts";
+import { refuseUnknownIn } from "./order.ts";
 
 const ITEMS_MAX = 20_000;
 const ITEMS_BYTES_MAX = 8 * 2 ** 20;
@@ -40,8 +40,8 @@ export async function fanOut<Value>(
   given: readonly unknown[],
   options: FanOutOptions = {},
 ): Promise<ItemResult<Value>[]> {
-  const { concurrency, progress = null } = { concurrency: CONCURRENCY, ...options };
-  refuseUnknown(options, "fanOut", "concurrency, progress");
+  const { concurrency, progress = null, ...others } = { concurrency: CONCURRENCY, ...options };
+  refuseUnknownIn(context, others, "fanOut", "concurrency, progress");
   if (task?.["~task"] === undefined) throw new TypeError("fanOut needs the result of stet.task");
   const list = Array.isArray(given) ? [...given] : given;
   // The stream opens first, so that its readers also learn of a refusal.

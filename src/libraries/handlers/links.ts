@@ -8,8 +8,9 @@ import {
 import { errorMessage } from "#base/error-message";
 import { JSON_SERDE, JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
-import { printDuration, refuseUnknown } from "./checks.ts";
+import { printDuration } from "./checks.ts";
 import type { Job } from "./job.ts";
+import { refuseUnknownIn } from "./order.ts";
 
 /** A question with a link for each answer. Whoever has a link can give that answer. */
 export interface ApprovalRequest<Choice extends string = string> {
@@ -50,7 +51,7 @@ export function* approval<Choice extends string>(
   { title, choices, timeout, send, show, ...others }: ApprovalOptions<Choice>,
   job?: Job,
 ): Operation<Choice | undefined> {
-  refuseUnknown(others, "An approval", "title, choices, timeout, send, show");
+  refuseUnknownIn(context, others, "An approval", "title, choices, timeout, send, show");
   if ((send ?? show) === undefined || choices.length === 0) {
     throw new TypeError("An approval needs choices, and send or show");
   }
@@ -74,7 +75,7 @@ export function* callback<T>(
   { timeout, send, parse = (body) => body as T, maxBytes, ...others }: CallbackOptions<T>,
   job?: Job,
 ): Operation<T | undefined> {
-  refuseUnknown(others, "A callback", "timeout, send, parse, maxBytes");
+  refuseUnknownIn(context, others, "A callback", "timeout, send, parse, maxBytes");
   const link = { from_body: true, max_bytes: maxBytes };
   const { urls, answered } = yield* createLinks(context, timeout, [link]);
   yield* deliver(job ?? context, "send the callback's URL", () => send(urls[0] as string));

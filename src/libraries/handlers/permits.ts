@@ -6,13 +6,13 @@ import {
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
 import { asLimitComponent, valueAsLimitComponent } from "#core/model/flow/call-template";
-import { ORDER, ORDER_HEADER } from "#core/model/library-order";
 import { type Budget, type BudgetJson, budgetOf, lowestBudget } from "#libraries/client/budget";
 import { JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import { printDuration } from "./checks.ts";
 import { keysOf, requirePublished, requireUnits, type SelectedLimit } from "./limit.ts";
 import type { Priority } from "./metadata.ts";
+import { hasNewestOrder } from "./order.ts";
 
 const LIMITS = { service: "stet.limits", ...JSON_SERDES };
 /** The metadata of a run that a budget has refused. Its value is the refusal as JSON. */
@@ -170,11 +170,6 @@ export function readBudget(context: Context, limit: SelectedLimit, unit: string)
   });
 }
 
-/** Paths, amounts and results are in the journal, so a call keeps the form it began with. */
-export function hasNewestOrder(context: Context): boolean {
-  return context.request().headers.get(ORDER_HEADER) === ORDER;
-}
-
 /** Each key stays one part of the path, so a slash in it cannot select other counters. */
 function pathOf(context: Context, limit: SelectedLimit): string {
   requirePublished(limit);
@@ -187,10 +182,8 @@ function pathOf(context: Context, limit: SelectedLimit): string {
     );
     return [limit.name, ...parts].join("/");
   }
-  const problem =
-    "keys" in limit
-      ? "a key is empty or no text"
-      : "this call has no scope. Without tenants, use eachKey";
+  const remedy = hasNewestOrder(context) ? ". Without tenants, use eachKey" : "";
+  const problem = "keys" in limit ? "a key is empty or no text" : `this call has no scope${remedy}`;
   const message = `The limit ${limit.name} counts each tenant or key, and ${problem}`;
   throw new TerminalError(message, { errorCode: 400 });
 }

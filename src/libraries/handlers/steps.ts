@@ -12,9 +12,10 @@ import type { Operation } from "#libraries/client/operation";
 import { RETRY_OPTIONS } from "#libraries/client/options";
 import { StepCancelled, StepControl } from "#libraries/client/running-steps";
 import type { RunStep, StepRetries, StepRun } from "#libraries/client/stream-types";
-import { refuseUndefinedLimits, refuseUnknown } from "./checks.ts";
+import { refuseUndefinedLimits } from "./checks.ts";
 import { intervalsOf } from "./job-options.ts";
 import type { CostIsFor } from "./metadata.ts";
+import { refuseUnknownIn } from "./order.ts";
 import { type PermitOptions, permitOf } from "./permits.ts";
 import type { Classifying } from "./provider-errors.ts";
 
@@ -51,7 +52,7 @@ export function* limitedStep<T>(
   create: (run: RunStep) => Operation<T>,
   ownOptions: string,
 ): Operation<T> {
-  refuseUnknown(options, "A step", `${OPTIONS}, ${ownOptions}`);
+  refuseUnknownIn(context, options, "A step", `${OPTIONS}, ${ownOptions}`);
   const { limit, cost, used, priority, maxWait, timeout, classifyError, ...retries } = options;
   refuseUndefinedLimits(options, "A step");
   if (classifyError !== undefined && typeof classifyError !== "function") {

@@ -16,7 +16,8 @@ import type {
 } from "#libraries/client/stream-types";
 import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { watched } from "./branches.ts";
-import { printDuration, refuseUnknown } from "./checks.ts";
+import { printDuration } from "./checks.ts";
+import { refuseUnknownIn } from "./order.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
 import type { Scheduler } from "./scheduler.ts";
@@ -121,7 +122,12 @@ export function openStream<Message>(
     },
     append: (...messages) => tracked("append", messages),
     create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {
-      refuseUnknown(others, "stream.create", "closeWithHandler, ttl, expiresAt, maxBytes");
+      refuseUnknownIn(
+        context,
+        others,
+        "stream.create",
+        "closeWithHandler, ttl, expiresAt, maxBytes",
+      );
       return tracked("create", {
         close_with_caller: closeWithHandler,
         ttl: printDuration(ttl, "ttl"),
@@ -130,7 +136,7 @@ export function openStream<Message>(
       });
     },
     share({ access, expiresIn, ...others } = {}) {
-      refuseUnknown(others, "stream.share", "access, expiresIn");
+      refuseUnknownIn(context, others, "stream.share", "access, expiresIn");
       const parameter = { access, expires_in: printDuration(expiresIn, "expiresIn") };
       type Answer = Omit<SharedStream, "expiresAt"> & { readonly expires_at: string };
       const shared = call<Answer>("share", parameter).map((answer, failure) => {
@@ -140,7 +146,7 @@ export function openStream<Message>(
       return scheduler.track(shared);
     },
     messages(offset, { orNone, ...others } = {}) {
-      refuseUnknown(others, "stream.messages", "orNone");
+      refuseUnknownIn(context, others, "stream.messages", "orNone");
       const all = readAll<Message>(context, stream, offset);
       return scheduler.schedule(orNone === true ? noneIfGone(all) : all);
     },

@@ -67,10 +67,50 @@ const levelIn = (order: string) =>
     async (context: restate.Context, key: string) =>
       (await stet.extend(context).budget(letters.of(key), "calls"))?.level,
   );
+const tenants = stet.limit("tenants", { each: { concurrency: 1 } });
+const NOPE = { nope: 1 } as never;
+const one = () => 1;
+const lacks = (owner: string) => `${owner} has no option "nope"`;
+/** Each use has the outcome that 0.6.0's library gave it. */
+const MISUSES: [(context: stet.Context<string | undefined>) => unknown, string][] = [
+  [(it) => it.sleep({ weeks: 1 } as never), "done"],
+  [(it) => it.sleep(new Date(Number.NaN)), "done"],
+  [
+    (it) => it.step("a", one, { limit: tenants }),
+    "The limit tenants counts each tenant or key, and this call has no scope",
+  ],
+  [(it) => it.run(one as never, NOPE), "unexpected a function as a second parameter."],
+  [(it) => it.step("a", one, NOPE), lacks("A step")],
+  [(it) => it.approval(NOPE), lacks("An approval")],
+  [(it) => it.callback(NOPE), lacks("A callback")],
+  [(it) => it.fanOut(NOPE, [], NOPE), lacks("fanOut")],
+  [(it) => it.stream("a").create(NOPE), lacks("stream.create")],
+  [(it) => it.stream("a").share(NOPE), lacks("stream.share")],
+  [(it) => it.stream("a").messages(undefined, NOPE), lacks("stream.messages")],
+];
+/** These have the same outcome in each order. */
+const UNCHANGED: typeof MISUSES = [
+  [(it) => it.run("a", NOPE, { maxRetryAttempts: 1 }), ""],
+  [(it) => it.fanOut(NOPE, [], null as never), "fanOut needs the result of stet.task"],
+];
+const misuseIn = (order: string) =>
+  restate.handlers.handler({ metadata: { "library.order": order } }, async (context) => {
+    const outcomes = [];
+    for (const [use] of [...MISUSES, ...UNCHANGED]) {
+      const outcome = (async () => use(stet.extend(context)))().then(() => "done");
+      outcomes.push(await outcome.catch((error: Error) => error.message));
+    }
+    return outcomes;
+  });
 const levels = restate.service({
   name: "Levels",
   metadata: stet.metadata(),
-  handlers: { earlier: levelIn("2"), present: levelIn("3") },
+  handlers: {
+    earlier: levelIn("2"),
+    present: levelIn("3"),
+    misuse2: misuseIn("2"),
+    misuse3: misuseIn("3"),
+  },
 });
 
 /** Its journal and result show the order, since only the new one lets a fast branch go on. */
@@ -187,6 +227,14 @@ test("a call of 0.6.0's library keeps the path of a key that looks like a hash",
 
   expect(await post("Levels/earlier", {}, key)).toBe(`letters/${key}`);
   expect(await post("Levels/present", {}, key)).toBe(`letters/${hash}`);
+});
+
+test("a call of 0.6.0's library gets no new refusal, and keeps the texts of its errors", async () => {
+  const released = [...MISUSES, ...UNCHANGED].map(([, outcome]) => outcome);
+
+  expect(await post("Levels/misuse2")).toEqual(released);
+  const present: string[] = await post("Levels/misuse3");
+  expect(present.filter((it) => released.includes(it))).toEqual(released.slice(MISUSES.length));
 });
 
 test("batches, delayed calls, expiry handlers and long journals get the order", async () => {

@@ -170,11 +170,30 @@ test.each([null, false, "None"])(
   },
 );
 
-test.each(["14d", { day: 14 }, { weeks: 1, days: 2 }])("a wait of %j is refused", (duration) => {
+/** Like a duration of Luxon, this inherits its units, and has other members of its own. */
+const inheriting = (units: object) =>
+  Object.assign(Object.create(units), { isLuxonDuration: true });
+
+test.each([
+  "14d",
+  { day: 14 },
+  { weeks: 1, days: 2 },
+  { hours: 1, mins: 5 },
+  { wait: 5 },
+  inheriting({ weeks: 1, days: 0 }),
+])("a wait of %j is refused", (duration) => {
   expect(() => sleepDuration(duration as never)).toThrow("in days, hours");
   expect(() => stet.sendOptions({ delay: duration as never })).toThrow("in days, hours");
 });
 
-test.each([5, {}, { days: 2 }, { years: 0, days: 2 }])("a wait of %j stays", (duration) => {
+test.each([
+  5,
+  {},
+  { days: 2 },
+  { years: 0, days: 2 },
+  { days: 2, orderId: 42 },
+  { days: 2, orderId: 42n },
+  inheriting({ weeks: 0, days: 2 }),
+])("a wait of %o stays", (duration) => {
   expect(sleepDuration(duration)).toBe(duration);
 });

@@ -38,7 +38,7 @@ from ._sdk_internals import is_mock
 from ._state import Condition, Field, State
 from ._steps import Action, StepOptions, limited_step, plain_step
 from ._streams import Stream
-from ._times import SENDS, Timed, send_arguments, time_until
+from ._times import SENDS, Timed, is_for_sdk, send_arguments, time_until
 
 if TYPE_CHECKING:
     from typing_extensions import TypeForm
@@ -327,9 +327,9 @@ class _Extension(Features):
 
     def _forward(self, method: str, /, *args: object, **options: object) -> object:
         self._scheduler.require_usable(f"context.{method}")
-        context = self._scheduler.context
+        context, is_newest = self._scheduler.context, self._scheduler.is_newest_order
         if method in SENDS:
-            args, options = send_arguments(method, args, options)
+            args, options = send_arguments(method, args, options, is_newest)
         elif method in ("run", "run_typed") and self._scheduler.rounds is not None:
             return getattr(_sdk_runs, method)(context, *args, **options)
         function = getattr(context, method)
@@ -337,13 +337,15 @@ class _Extension(Features):
             return function(*args, **options)
         except TypeError as error:
             # Only a failed call pays for reading the signature.
-            if method != "run_typed" and "unexpected keyword argument" in str(error):
+            if is_newest and method != "run_typed" and "unexpected keyword argument" in str(error):
                 known = [*options_of(function), *(["at"] if method in SENDS else [])]
                 refuse_unknown(options, f"context.{method}", known)
             raise
 
     def sleep(self, delta: timedelta | datetime, *args: object, **options: object) -> object:
-        return self._forward("sleep", time_until(delta), *args, **options)
+        if isinstance(delta, datetime) or not is_for_sdk(delta, self._scheduler.is_newest_order):
+            delta = time_until(delta)
+        return self._forward("sleep", delta, *args, **options)
 
     def get(self, name: State[Any] | str, *args: object, **options: object) -> object:
         if isinstance(name, State):

@@ -224,7 +224,9 @@ class _Definition:
             require_readable(output_type, f"{owner} has no output_serde, and its result")
             others["output_serde"] = PayloadSerde(output_type, "The result")
         has_on_failure = others.pop("on_failure", None) is not None
-        job = Job(self.name, name, function, failures, others["output_serde"], has_on_failure)
+        has_managers = any(it.get("invocation_context_managers") for it in (self._options, options))
+        output = others["output_serde"]
+        job = Job(self.name, name, function, failures, output, has_on_failure, has_managers)
         registered = register(name=name, **others)(_with_features(job))
         io = self._sdk.handlers[name].handler_io
         if described is not None:

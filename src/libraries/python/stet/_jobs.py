@@ -53,6 +53,7 @@ class Job:
     options: FailureOptions
     output_serde: Serde[Any]
     has_on_failure: bool
+    has_context_managers: bool
 
     async def run(self, context: restate.Context, *given: object) -> object:
         async def start(extended: Context) -> object:
@@ -101,6 +102,9 @@ class Job:
         ends_at_once &= "retry" in self.options or self.has_on_failure
         if (terminal := terminal_cause(error)) is not None:
             outcome: Exception = terminal
+        elif self.has_context_managers and "retry" not in self.options:
+            # One of them may make this error terminal by its class.
+            outcome = error
         elif rounds.loop.is_replaying() and not ends_at_once:
             # No outcome can be written now, so the call follows the retry policy of the server.
             outcome = with_causes(error)

@@ -49,7 +49,10 @@ def _checking(function: Any, owner: str, others: tuple[Any, ...]) -> Any:
     known = options_of(function, *others)
 
     def check(*args: object, **options: object) -> Any:
-        refuse_unknown(options, owner, known)
+        # The methods of contexts and streams keep Python's own error in a call of an older order.
+        scheduler = getattr(args[0], "_scheduler", None) if args else None
+        if getattr(scheduler, "is_newest_order", True):
+            refuse_unknown(options, owner, known)
         return function(*args, **options)
 
     async def check_async(*args: object, **options: object) -> Any:

@@ -206,7 +206,8 @@ def path_of(context: restate.Context, limit: Limit[Any]) -> str:
         key_at = len(keys) - 1 if hashes_keys and limit.ends_in_key else None
         parts = [_as_path_part(key, may_be_hash=at != key_at) for at, key in enumerate(keys)]
         return "/".join([limit.name, *parts])
-    unscoped = "this call has no scope. Without tenants, use each_key"
+    remedy = ". Without tenants, use each_key" if has_newest_order(context) else ""
+    unscoped = f"this call has no scope{remedy}"
     problem = unscoped if limit.keys is None else "a key is empty or no string"
     raise TerminalError(f"The limit {limit.name} counts each tenant or key, and {problem}", 400)
 

@@ -26,6 +26,7 @@ T = TypeVar("T")
 #: in their metadata. The node stores it with each call, and names it in a header. Calls without
 #: one have the order of version 0.5.0. This is the order 2 of 0.6.0, but hashes a limit's key that
 #: looks like a hash, releases a finished step's permit with its cost, and explains an expired item.
+#: It also checks durations, and adds remedies to errors that a handler can catch.
 ORDER = "3"
 ORDER_METADATA = "library.order"
 ORDER_HEADER = "stet-library-order"
@@ -78,6 +79,7 @@ class Rounds:
             problem = f"This call needs a newer stet-library: its journal has the order {order}"
             raise RuntimeError(problem)
         self.is_old_order = order is None
+        self.is_newest_order = order == ORDER
         self.is_in_operation = False
         #: Counts the cancellations that the handler has got.
         self.cancellations = 0

@@ -29,6 +29,8 @@ class Scheduler:
         """A mocked context has no `rounds`, so each of its operations runs by itself."""
         self.context = context
         self.rounds = rounds
+        #: A call of an older order keeps its errors, since its journal may depend on them.
+        self.is_newest_order = rounds is None or rounds.is_newest_order
         self._cancellations = rounds.cancellations if rounds and is_stoppable else None
 
     async def run(self, operation: Operation[T]) -> T:

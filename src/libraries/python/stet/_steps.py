@@ -48,6 +48,8 @@ def limited_step(
         own_options: The names of the options that the caller has taken out.
     """
     for unknown in sorted(options.keys() - StepOptions.__annotations__.keys()):
+        if not scheduler.is_newest_order:
+            raise TypeError(f'A step has no option "{unknown}"')
         known = ", ".join([*StepOptions.__annotations__, *own_options])
         raise TypeError(
             f'A step has no option "{unknown}". It takes {known}. To give its function a keyword '

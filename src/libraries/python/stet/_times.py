@@ -39,16 +39,29 @@ def delay_of(delay: object, at: object) -> timedelta:
     return time_until(at or delay or timedelta())
 
 
+def is_for_sdk(duration: object, is_newest_order: bool) -> bool:
+    """Tells whether the SDK gets a duration as it is. It takes any object with `total_seconds`.
+
+    In a call of an older order, the handler may have caught the SDK's refusal of a negative
+    duration, and its journal then lacks that entry.
+    """
+    is_foreign = hasattr(duration, "total_seconds") and not isinstance(duration, timedelta)
+    return is_foreign or not is_newest_order
+
+
 def send_arguments(
-    method: str, args: tuple[object, ...], given: Mapping[str, object]
+    method: str, args: tuple[object, ...], given: Mapping[str, object], is_newest_order: bool
 ) -> tuple[tuple[object, ...], dict[str, object]]:
     """Returns the arguments for the SDK's send, which takes neither `at` nor a negative delay."""
     options, index = dict(given), SENDS[method]
     at = options.pop("at", None)
+    delay = args[index] if len(args) > index else options.get("send_delay")
+    if at is None and is_for_sdk(delay, is_newest_order):
+        return args, options
     if len(args) > index:
-        return (*args[:index], _delay_or_none(args[index], at), *args[index + 1 :]), options
+        return (*args[:index], _delay_or_none(delay, at), *args[index + 1 :]), options
     if at is not None or "send_delay" in options:
-        options["send_delay"] = _delay_or_none(options.get("send_delay"), at)
+        options["send_delay"] = _delay_or_none(delay, at)
     return args, options
 
 

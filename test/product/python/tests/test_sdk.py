@@ -22,7 +22,7 @@ from stet import _sdk_check, _sdk_internals
 from stet.testing import Server
 from stet.testing._processes import running_server, serving
 
-from services import Work, echo, fail_once, helper, last_failure
+from services import Work, echo, fail_once, helper, last_failure, own_keys
 
 work = Work()
 exits: list[str] = []
@@ -88,6 +88,54 @@ async def from_the_future(ctx: restate.Context) -> None:
     stet.extend(ctx)
 
 
+async def outcomes_of(ctx: Any) -> list[str]:
+    past, foreign = timedelta(seconds=-1), SimpleNamespace(total_seconds=lambda: 0.001)
+    uses: list[Any] = [
+        lambda: ctx.sleep(foreign),
+        lambda: ctx.service_send(echo, "a", foreign).invocation_id(),
+        lambda: ctx.sleep(past),
+        lambda: ctx.service_send(echo, "a", send_delay=past).invocation_id(),
+        lambda: ctx.step("a", dict, limit=own_keys, cost={"tokens": 1}),
+        lambda: ctx.step("a", dict, nope=1),
+        lambda: ctx.stream("a").create(nope=1),
+        lambda: ctx.list("A", nope=1),
+        lambda: ctx.service_call(echo, "a", nope=1),
+    ]
+    outcomes = []
+    for use in uses:
+        try:
+            await use()
+            outcomes.append("done")
+        except OverflowError:
+            outcomes.append("overflow")
+        except (TypeError, stet.TerminalError) as error:
+            outcomes.append(str(error))
+    return outcomes
+
+
+@plain.handler(metadata={"library.order": "2"})
+async def earlier(ctx: restate.Context) -> list[str]:
+    return await outcomes_of(stet.extend(ctx))
+
+
+@hosted.handler()
+async def present(ctx: stet.Context) -> list[str]:
+    return await outcomes_of(ctx)
+
+
+@contextlib.asynccontextmanager
+async def ending_by_class() -> AsyncIterator[None]:
+    try:
+        yield
+    except Exception as error:
+        raise stet.TerminalError(type(error).__name__) from None
+
+
+@hosted.handler(invocation_context_managers=[ending_by_class])
+async def chained(ctx: stet.Context) -> None:
+    raise ValueError("wrong") from KeyError("id")
+
+
 @pytest.fixture(scope="module")
 def server() -> Iterator[Server]:
     app = restate.app([hosted, plain, helper], journal_value_codec=SlowCodec())
@@ -105,6 +153,25 @@ def test_a_codec_may_await_and_a_context_manager_may_use_the_context(server: Ser
 
 def test_a_plain_handler_keeps_its_step_after_a_foreign_await(server: Server) -> None:
     assert (server.call(foreign), work.starts["paid"]) == ("paid", 1)
+
+
+def test_a_call_of_an_earlier_library_keeps_its_errors(server: Server) -> None:
+    methods = ("Stream.create", "Features.list", "ServerInvocationContext.service_call")
+
+    assert server.call(earlier) == [
+        *("done", "done", "overflow", "overflow"),
+        "The limit own-keys counts each tenant or key, and this call has no scope",
+        'A step has no option "nope"',
+        *(f"{method}() got an unexpected keyword argument 'nope'" for method in methods),
+    ]
+    outcomes = server.call(present)
+    assert outcomes[:4] == ["done"] * 4
+    assert outcomes[4].endswith("use each_key")
+
+
+def test_a_context_manager_gets_the_class_of_an_error_with_a_cause(server: Server) -> None:
+    with pytest.raises(stet.StetError, match="ValueError"):
+        server.call(chained)
 
 
 def test_an_unknown_order_fails_the_attempt(server: Server) -> None:
