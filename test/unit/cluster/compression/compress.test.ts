@@ -49,6 +49,7 @@ test.each([0.1, 2, 4, 12])("the next value leaves a result of %f MiB intact", (s
 test("records take the frames that the thread pool has made", async () => {
   const payloads = [TEXT.subarray(2), TEXT.subarray(3, MEBIBYTE + 4), Buffer.alloc(8e6, "ab")];
   const records = payloads.map((payload) => Buffer.from(fieldOf(fieldOf(payload))));
+  forgetFrames();
   await Promise.all(payloads.map(precompress));
   const addFrame = vi.spyOn(FrameCache.prototype, "add");
   onTestFinished(() => addFrame.mockRestore());
