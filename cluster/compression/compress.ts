@@ -1,4 +1,5 @@
 /** Compresses the payloads inside records and rows. The README has the format. */
+import { setTimeout as sleep } from "node:timers/promises";
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import {
@@ -20,6 +21,8 @@ const BLOCK_BYTES = MEBIBYTE;
 const CACHE_BYTES = 16 * MEBIBYTE;
 /** A larger result is not worth the time that every reader needs for it. */
 const RATIO_MAX = 7 / 8;
+/** Files and name lookups can hold all threads of the pool. */
+const POOL_WAIT_MS_MAX = 1_000;
 const SAMPLES = 256;
 /** That many random bytes have 162 different values on average, and text has fewer than 100. */
 const RANDOM_VALUES_MIN = 140;
@@ -76,8 +79,8 @@ export function compress(plain: Uint8Array, prefix: Uint8Array = NOTHING): Uint8
 
 /**
  * Compresses a payload in the thread pool, so that a `compress` soon afterwards finds its frames in
- * the cache. Returns undefined if there is nothing to wait for. The promise never rejects, and the
- * payload must not change meanwhile.
+ * the cache. Returns undefined if there is nothing to wait for. The promise resolves within a
+ * second, also if the pool has not finished. The payload must not change afterwards.
  */
 export function precompress(payload: Uint8Array): Promise<void> | undefined {
   const { length } = payload;
@@ -90,7 +93,7 @@ export function precompress(payload: Uint8Array): Promise<void> | undefined {
   // Payloads take turns, since the log and the store need the pool too. After a failure, `compress`
   // makes the missing frames.
   lastPending = lastPending.then(() => cacheFrames(payload)).then(release, release);
-  return lastPending;
+  return Promise.race([lastPending, sleep(POOL_WAIT_MS_MAX, undefined, { ref: false })]);
 }
 
 async function cacheFrames(payload: Uint8Array): Promise<void> {

@@ -1,5 +1,11 @@
 // Compression returns every byte, and replicas reuse the leader's frames without depending on them.
+
+import { execFileSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
+import { closeSync, mkdtempSync, openSync, rmSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { constants, type ZstdCompress, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import fc from "fast-check";
@@ -69,6 +75,25 @@ test("the thread pool takes neither small nor random payloads, and 16 MiB at a t
     expect(started.map(Boolean)).toEqual([false, false, true, true, false]);
     await Promise.all(started);
   }
+});
+
+test("a payload stops waiting for a thread pool that files have blocked", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "stet-pool-"));
+  const pipe = join(folder, "pipe");
+  execFileSync("mkfifo", [pipe]);
+  // Each reader holds a thread until the pipe has a writer.
+  const readers = Array.from({ length: 64 }, () => open(pipe, "r"));
+  onTestFinished(async () => {
+    const writer = openSync(pipe, "w");
+    for (const reader of readers) await (await reader).close();
+    closeSync(writer);
+    rmSync(folder, { recursive: true });
+  });
+  const payload = Buffer.alloc(2 * MEBIBYTE, "blocked");
+
+  await expect(precompress(payload)).resolves.toBeUndefined();
+
+  expect(payload.equals(decompress(compressed(payload)))).toBe(true);
 });
 
 test("ciphertext loses its padding", () => {
