@@ -15,6 +15,8 @@ export class DiskMeter {
   syncMs: number | undefined;
   /** The fastest write of each recent second, so that a few slow ones among many do not count. */
   readonly #seconds: (number | undefined)[] = [];
+  /** Whether each of those seconds was slow, also for lack of CPU. */
+  readonly #wereSlow: boolean[] = [];
   #fastestMs: number | undefined;
   #stalledSeconds = 0;
   #doubtSeconds = 0;
@@ -56,12 +58,18 @@ export class DiskMeter {
     this.#doubtSeconds = Math.max(this.#doubtSeconds - 1, 0);
     const isExplained = isShortOfCpu && (fastestMs ?? 0) * 4 >= SYNC_MS_MIN;
     this.#seconds.push(isExplained ? undefined : fastestMs);
-    if (this.#seconds.length > WINDOW_SECONDS) this.#seconds.shift();
+    this.#wereSlow.push((fastestMs ?? this.stallMs) >= SYNC_MS_MIN);
+    for (const each of [this.#seconds, this.#wereSlow])
+      each.splice(0, each.length - WINDOW_SECONDS);
     const known = this.#seconds.filter((ms) => ms !== undefined).sort((a, b) => a - b);
     const median = known[(known.length - 1) >> 1];
     // A disk that takes seconds for a write cannot fill the window, so its time counts instead.
     const isEnough = known.length * Math.max((median ?? 0) / 1_000, 1) >= SECONDS_MIN;
-    this.syncMs = isEnough && known.length > 1 ? Math.round(median as number) : undefined;
+    // A good median proves nothing beside several slow seconds. If all disks become slow together,
+    // the node whose median rises first would otherwise be unfit.
+    const isSettled = (median ?? 0) >= SYNC_MS_MIN || this.#wereSlow.filter(Boolean).length < 2;
+    this.syncMs =
+      isEnough && isSettled && known.length > 1 ? Math.round(median as number) : undefined;
     return fastestMs !== undefined;
   }
 }

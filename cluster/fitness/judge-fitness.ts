@@ -44,7 +44,7 @@ const RULES: readonly Rule[] = [
   relativeRule("disk-hung", { floor: STALL_MS_MIN, factor: DISK_FACTOR }, (each) => each.stallMs),
   clockRule,
   deploymentRule,
-  relativeRule("disk-slow", { floor: SYNC_MS_MIN, factor: DISK_FACTOR }, settledSyncMs),
+  relativeRule("disk-slow", { floor: SYNC_MS_MIN, factor: DISK_FACTOR }, (each) => each.syncMs),
   relativeRule("link", { floor: LATE_SECONDS_MIN, factor: LINK_FACTOR }, (it) => it.lateSeconds),
   (own) => (own.isOnProbation ? "probation" : undefined),
 ];
@@ -105,14 +105,6 @@ function relativeRule(
     });
     return better && { cause, figure, othersFigure: Math.max(...better), isRecovering: false };
   };
-}
-
-/**
- * A good median proves nothing just after slow writes. If all disks become slow together, the node
- * whose median rises first would otherwise be unfit. Probation is a doubt without such writes.
- */
-function settledSyncMs({ syncMs, doubtsDisk, isOnProbation }: Vitals): number | undefined {
-  return doubtsDisk && !isOnProbation && (syncMs ?? 0) < SYNC_MS_MIN ? undefined : syncMs;
 }
 
 /** A clock is wrong if a majority is far from it, all in the same direction. */

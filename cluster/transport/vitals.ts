@@ -34,7 +34,7 @@ export interface Vitals {
   readonly isClockConfirmed?: boolean | undefined;
   /** The age of the log's unfinished write, or 0. */
   readonly stallMs: number;
-  /** The typical duration of the log's recent writes. It is missing if there were too few. */
+  /** The typical duration of the log's recent writes. It is missing while that is unclear. */
   readonly syncMs?: number | undefined;
   /** True if the sender doubts its disk. Idle peers then write too, to have figures to compare. */
   readonly doubtsDisk: boolean;

@@ -38,6 +38,12 @@ test.each([
   ["9000", undefined],
   ["9 9 9 49!", 9],
   ["9 9 9 50!", undefined],
+  ["9 9 9 9 199 500", 9],
+  ["9 9 9 9 200 500", undefined],
+  ["9 9 9 9 500! 500!", undefined],
+  ["500 500 9 9 9 9 9 9", undefined],
+  ["500 500 9 9 9 9 9 9 9", 9],
+  ["9 9 200 200 200", 200],
 ])("the seconds %s have a typical write of %s ms", (seconds, syncMs) => {
   const meter = new DiskMeter();
 

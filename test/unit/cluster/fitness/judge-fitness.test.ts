@@ -182,9 +182,6 @@ test.each([
   );
 });
 
-test.each([
-  [{ doubtsDisk: true }, "fit"],
-  [{ doubtsDisk: true, isOnProbation: true }, "disk-slow"],
-])("beside a witness with %j, a node with a slow disk is %s", (witness, verdict) => {
-  expect(judge({ syncMs: 200, doubtsDisk: true }, witness, {})[0]).toBe(verdict);
+test("a peer that has had one slow write is still a witness of a slow disk", () => {
+  expect(judge({ syncMs: 200, doubtsDisk: true }, { doubtsDisk: true }, {})[0]).toBe("disk-slow");
 });
