@@ -250,7 +250,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "those who wait are not told when leadership ends",
     file: "src/runtime/partition/leadership/partition-leader.ts",
-    from: "    this.#replies.rejectAll();\n  }\n\n  /** Proposes",
+    from: "    this.#requests.close();\n  }\n\n  /** Proposes",
     to: "  }\n\n  /** Proposes",
   },
   {

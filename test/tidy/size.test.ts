@@ -12,10 +12,6 @@ const LINES: SizeBound = {
       max: 650,
       reason: "Raft's safety rests on the order of append, send and apply, which one class shows.",
     },
-    "src/runtime/partition/leadership/partition-leader.ts": {
-      max: 650,
-      reason: "Requests, effects and recovery share the state of one term, and end with it.",
-    },
     "src/runtime/partition/partition-host.ts": {
       max: 650,
       reason: "It is the one entry to partitions, and mostly connects parts or delegates to them.",

@@ -1,8 +1,5 @@
 import { assertPresent } from "#base/assert";
-import type { Logger } from "#base/logger";
 import type { NamedQueue } from "#base/watched-queue";
-import type { ProposeResult } from "#cluster";
-import type { ServerError } from "#core/errors/index";
 import type {
   AttemptEvent,
   EncryptionContext,
@@ -12,13 +9,7 @@ import type {
 } from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
 import { formatAllows } from "#core/records/formats";
-import type {
-  Command,
-  CommandOf,
-  Effect,
-  PartitionRule,
-  RequestId,
-} from "#core/state-machine/index";
+import type { Command, CommandOf, Effect, PartitionRule } from "#core/state-machine/index";
 import { isTargetLimited, matchingRule } from "#core/state-machine/index";
 import type {
   AttemptInput,
@@ -27,14 +18,9 @@ import type {
   InvokerHost,
   StateSelection,
 } from "#runtime/invoker/index";
-import type { PartitionStore } from "#runtime/partition-store/index";
 import type { WaitingCaller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
-import { type BuiltCommand, buildLogCommand, type LoggedRequest } from "../rpc/build-command.ts";
-import { submitSignalAndCheckKey } from "../rpc/encrypt-request.ts";
-import { serveReadRequest } from "../rpc/read-reply.ts";
-import { encryptRequest } from "../rpc/request-kinds.ts";
 import { AppBoundGate } from "./app-bound-gate.ts";
 import { UNSCOPED_CONTENT_OWNER } from "./attempt-input.ts";
 import { AttemptReader } from "./attempt-reader.ts";
@@ -44,20 +30,19 @@ import type { CarriedAttempts } from "./carried-attempts.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { dispatchToInvoker } from "./dispatch-to-invoker.ts";
-import type { LeaderServices } from "./leader-services.ts";
+import type { LeaderOptions } from "./leader-options.ts";
+import { LeaderRequests } from "./leader-requests.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import type { LeaderTask, LeaderTaskContext } from "./leader-task.ts";
 import type { DeliveryCallbacks, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PausedServices, UnusedLimitGrants } from "./paused-services.ts";
-import { PendingReplies } from "./pending-replies.ts";
-import { precompressCommand } from "./precompression.ts";
-import { LARGE_PROPOSAL_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
+import { ProposalBacklog } from "./proposal-backlog.ts";
 import {
   type AttemptRecoveryContext,
   recoverAttempts,
   startAttemptsLeftInStore,
 } from "./recover-attempts.ts";
-import { notPausedError, proposalRefusalError, requestAbortedError } from "./refusals.ts";
+import { notPausedError } from "./refusals.ts";
 import { AwaitedCallsTask } from "./tasks/awaited-calls-task.ts";
 import { LimitClaimReviewTask } from "./tasks/claim-review-task.ts";
 import { retentionCleanerTask } from "./tasks/cleaner-task.ts";
@@ -73,32 +58,6 @@ import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { ObsoleteGroupFlushTask } from "./tasks/window-review-task.ts";
 import { findHoldersToSuspend } from "./wanted-slots.ts";
-
-/** Describes the caller of a request that goes through the log. */
-interface RequestSource {
-  readonly deduplicationId: string | undefined;
-  readonly caller: WaitingCaller | undefined;
-  /** If the outcome is still unknown after this time, the leader replies `accepted`. */
-  readonly waitMs: number | undefined;
-}
-
-export interface LeaderOptions {
-  /** Raft term of this leadership. */
-  readonly epoch: number;
-  readonly partitionId: number;
-  readonly store: PartitionStore;
-  readonly services: LeaderServices;
-  readonly logger: Logger;
-  /**
-   * Confirms that this node still leads, which a leader that is cut off cannot know by itself.
-   * Rejects with `PARTITION_NOT_LEADER`. Returns undefined if the partition has only one replica.
-   */
-  confirm(): Promise<void> | undefined;
-  /** Whether proposals have a reason to wait: the log is full, or leadership is ending. */
-  mayHoldBack(): boolean;
-  /** Proposes a command. `onLost` is called if leadership ends before the record is applied. */
-  propose(command: Command, onApplied?: () => void, onLost?: () => void): ProposeResult;
-}
 
 /**
  * The leader role of a replica. `PartitionProcessor` creates one for each term that it leads, and
@@ -116,7 +75,7 @@ export class PartitionLeader implements InvokerHost {
   readonly elsewhere: AttemptsElsewhere;
   readonly appBound: AppBoundGate;
   readonly #awaited: AwaitedCallsTask;
-  readonly #replies: PendingReplies;
+  readonly #requests: LeaderRequests;
   readonly #tasks: readonly LeaderTask[];
   readonly #taskOfEffect = new Map<Effect["kind"], LeaderTask>();
   readonly #timers: TimerTask;
@@ -135,20 +94,11 @@ export class PartitionLeader implements InvokerHost {
   readonly #deferred = new Set<InvocationId>();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
-  // `buildLogCommand` gets the following on every request. As fields, they are allocated once.
-  readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
-  readonly #triggers = { lastMs: 0 };
-  readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
-  readonly #isInStep = (id: InvocationId) =>
-    this.#backlog.holds(id) ||
-    this.elsewhere.has(id) ||
-    this.#options.services.invoker.isInStep(id);
 
   constructor(options: LeaderOptions) {
     this.#options = options;
-    const { partitionId, store, services, epoch } = options;
+    const { partitionId, store, services } = options;
     this.#hold = holdOf(options);
-    this.#replies = new PendingReplies(partitionId, epoch);
     const context: LeaderTaskContext = {
       partitionId,
       store,
@@ -162,6 +112,7 @@ export class PartitionLeader implements InvokerHost {
     this.#reports = new AttemptReports(context, this.#backlog);
     this.#reader = new AttemptReader(context, this.#reports);
     this.elsewhere = new AttemptsElsewhere(partitionId, services);
+    this.#requests = new LeaderRequests(options, this.#backlog, this.elsewhere);
     const outbox = outboxTask(context);
     this.#outbox = outbox.shuffle;
     this.#digestCheck = digestTask(context);
@@ -209,7 +160,7 @@ export class PartitionLeader implements InvokerHost {
       (ms) => ms !== undefined,
     );
     return {
-      requestsPending: this.#replies.count,
+      requestsPending: this.#requests.replies.count,
       timersLoaded: this.#timers.queue.loadedCount,
       nextTimerMs: dueTimes.length === 0 ? undefined : Math.min(...dueTimes),
       expiry: this.#objects.progress,
@@ -266,7 +217,7 @@ export class PartitionLeader implements InvokerHost {
     if (carried !== undefined) this.#reports.forwardThrough(carried);
     this.#backlog.clear();
     this.#options.services.invoker.abortAll(this, carried !== undefined);
-    this.#replies.rejectAll();
+    this.#requests.close();
   }
 
   /** Proposes the node's rules (such as limits) to the partition, and notifies the tasks. */
@@ -340,60 +291,12 @@ export class PartitionLeader implements InvokerHost {
     if (request.kind === "import-rows" && this.#hold?.released.size !== 0)
       return Promise.reject(notPausedError(this.partitionId));
     const reply =
-      this.#hold?.admit(request).then(() => this.#answer(request, deduplicationId, caller)) ??
-      this.#answer(request, deduplicationId, caller);
+      this.#hold
+        ?.admit(request)
+        .then(() => this.#requests.answer(request, deduplicationId, caller)) ??
+      this.#requests.answer(request, deduplicationId, caller);
     this.#awaited.watch(request, reply);
     return reply;
-  }
-
-  #answer(
-    request: PartitionRequest,
-    deduplicationId: string | undefined,
-    caller: WaitingCaller | undefined,
-  ): Promise<PartitionReply> {
-    const { services, store } = this.#options;
-    if (request.kind === "get-invocation-output" || request.kind === "peek-promise") {
-      const read = () => store.read((state) => serveReadRequest(state, request));
-      return Promise.resolve(this.#options.confirm()?.then(read) ?? read());
-    }
-    const encryption = services.encryption?.();
-    try {
-      if (encryption?.isActive !== true) return this.#submit(request, deduplicationId, caller);
-      const submit = (encrypted: LoggedRequest) => {
-        const send = () => this.#submit(encrypted, deduplicationId, caller);
-        if (encrypted.kind !== "append-signal") return send();
-        return submitSignalAndCheckKey(encrypted, encryption, store, send);
-      };
-      const encrypted = encryptRequest(request, encryption, store);
-      return encrypted instanceof Promise ? encrypted.then(submit) : submit(encrypted);
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #submit(
-    request: LoggedRequest,
-    deduplicationId: string | undefined,
-    caller: WaitingCaller | undefined,
-  ): Promise<PartitionReply> {
-    const { services } = this.#options;
-    const command = buildLogCommand(request, {
-      read: this.#read,
-      schema: services.schema(),
-      encryption: services.encryption?.(),
-      builtIn: services.builtIn,
-      clock: services.clock,
-      random: services.random,
-      format: services.format(),
-      isReplicated: this.#isReplicated,
-      triggers: this.#triggers,
-      isInStep: this.#isInStep,
-    });
-    const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;
-    const from = { deduplicationId, caller, waitMs };
-    if (command instanceof Promise)
-      return command.then((built) => this.#proposeRequest(built, from));
-    return this.#proposeRequest(command, from);
   }
 
   // --- InvokerHost ----------------------------------------------------------------------------
@@ -468,76 +371,6 @@ export class PartitionLeader implements InvokerHost {
 
   // --- internals ------------------------------------------------------------------------------
 
-  #proposeRequest(
-    command: BuiltCommand,
-    { deduplicationId, caller, waitMs }: RequestSource,
-  ): Promise<PartitionReply> {
-    // Leadership may have ended while the command was built, and a later leader would not know
-    // about this caller.
-    if (this.#isClosed) return Promise.reject(this.#refusalOf("not-leader"));
-    if ("reply" in command) {
-      // A retried request may find nothing to do because its first try succeeded: use the stored
-      // reply.
-      const { store } = this.#options;
-      const known = deduplicationId && store.replies.find(deduplicationId);
-      const reply = known || command.reply;
-      return this.#options.confirm()?.then(() => reply) ?? Promise.resolve(reply);
-    }
-    const { requestId, reply } = this.#replies.register();
-    const requested = command({ requestId, deduplicationId });
-    const onApplied = waitMs === undefined ? undefined : () => this.#acceptAfter(waitMs, requestId);
-    const ready = precompressCommand(requested, this.#options.services);
-    const isQueued = ready !== undefined && this.#queue(requested, requestId, onApplied, ready);
-    const result = isQueued ? "accepted" : this.#options.propose(requested, onApplied);
-    const isTaken =
-      result === "accepted" ||
-      (result === "overloaded" && this.#queue(requested, requestId, onApplied));
-    if (isTaken) {
-      caller?.onAbandoned(() => this.#replies.refuse(requestId, requestAbortedError()));
-      return reply;
-    }
-    this.#replies.withdraw(requestId);
-    return Promise.reject(this.#refusalOf(result));
-  }
-
-  /** Replies `accepted` after `waitMs`, unless the outcome is known earlier. */
-  #acceptAfter(waitMs: number, requestId: RequestId): void {
-    this.#options.services.scheduler.after(waitMs, () => {
-      this.#replies.answer(requestId, { kind: "accepted" });
-    });
-  }
-
-  /**
-   * Queues a large request until it is compressed and the log has space. Returns false if too
-   * much is queued already, or if the request is small: a small one is refused only when there are
-   * too many requests.
-   */
-  #queue(requested: Command, requestId: RequestId, onApplied?: () => void, ready?: Promise<void>) {
-    const { waitingRequests } = this.#options.services;
-    // Clear `isFresh`, which claims that the invocation cannot exist yet. A retry of this request
-    // may reach the log while this copy waits.
-    const command = requested.kind === "invoke" ? { ...requested, isFresh: undefined } : requested;
-    const bytes = payloadBytesOf(command);
-    if (bytes <= LARGE_PROPOSAL_BYTES || !waitingRequests.takeEvenIfOversized(bytes)) return false;
-    const propose = () => {
-      const result = this.#options.propose(command, onApplied);
-      if (result === "overloaded") return false;
-      waitingRequests.release(bytes);
-      if (result !== "accepted") this.#replies.refuse(requestId, this.#refusalOf(result));
-      return true;
-    };
-    const drop = () => waitingRequests.release(bytes);
-    this.#backlog.push({ sender: `request ${requestId.sequence}`, bytes, ready, propose, drop });
-    return true;
-  }
-
-  #refusalOf(result: Exclude<ProposeResult, "accepted">): ServerError {
-    return proposalRefusalError(result, {
-      partitionId: this.partitionId,
-      isAlone: !this.#isReplicated(),
-    });
-  }
-
   /**
    * Proposes immediately if possible. Otherwise waits until the log has space and the sender's
    * earlier proposals are in it.
@@ -573,11 +406,11 @@ export class PartitionLeader implements InvokerHost {
    */
   #refuse(effect: Effect, error: Error): void {
     this.#options.logger.warn("Could not decrypt data", { effect: effect.kind, error });
-    if (effect.kind === "reply") this.#replies.refuse(effect.requestId, error);
+    if (effect.kind === "reply") this.#requests.replies.refuse(effect.requestId, error);
   }
 
   #carryOut(effect: Effect): void {
-    if (effect.kind === "reply") this.#replies.answer(effect.requestId, effect.reply);
+    if (effect.kind === "reply") this.#requests.replies.answer(effect.requestId, effect.reply);
     else if ("invocationId" in effect)
       dispatchToInvoker(this.#options.services.invoker, this, effect);
     else assertPresent(this.#taskOfEffect.get(effect.kind), "a task takes it").onEffect?.(effect);
