@@ -53,6 +53,7 @@ export class StopCoordinator {
     const { host, world, logger } = this.#parts;
     const earliestMs = world.clock.monotonicMs() + LAST_REPORTS_MS;
     const isAlive = (node: number) => this.#isSelf(node) || this.#silentMsOf(node) < SILENT_MS_MAX;
+    let logAtMs = world.clock.monotonicMs() + QUIET_MS;
     for (;;) {
       const partitions = host.partitionIds.filter((id) => host.processor(id)?.hasUnappliedReports);
       if (partitions.length === 0) return;
@@ -62,6 +63,10 @@ export class StopCoordinator {
           partitions,
         });
         return;
+      }
+      if (world.clock.monotonicMs() >= logAtMs) {
+        logAtMs = Number.POSITIVE_INFINITY;
+        logger.info("Waiting until the last results are stored; check the disks", { partitions });
       }
       await sleep(world.scheduler, POLL_MS.own);
     }
