@@ -6,7 +6,7 @@ import { readdir, rm, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 
 const CHECK_INTERVAL_MS = 60_000;
-const BYTES_MAX = 4 * 1024 * 1024;
+const BYTES_MAX = 512 * 1024;
 const STAT_BLOCK_BYTES = 512;
 
 /** Trims the logs of an open store until `signal` aborts. The next check repeats a failed one. */

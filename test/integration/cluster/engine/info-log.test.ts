@@ -19,7 +19,7 @@ test("a store empties its large text log, and keeps that of one earlier start", 
   });
   const listEarlier = () => readdirSync(folder).filter((name) => name.startsWith("LOG.old."));
   const [, last] = listEarlier().sort();
-  appendFileSync(join(folder, "LOG"), randomBytes(5_000_000));
+  appendFileSync(join(folder, "LOG"), randomBytes(600_000));
 
   vi.advanceTimersByTime(60_000);
 
@@ -29,6 +29,6 @@ test("a store empties its large text log, and keeps that of one earlier start", 
   await engine.write(batch);
   await engine.flush();
   const log = readFileSync(join(folder, "LOG"));
-  expect(log.length).toBeLessThan(1_000_000);
+  expect(log.length).toBeLessThan(300_000);
   expect(log.includes("flush")).toBe(true);
 });
