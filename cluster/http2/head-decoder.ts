@@ -83,7 +83,10 @@ export class HeadDecoder<Head> {
       this.#cache = [];
       this.#nextSlot = 0;
     } else if (isCacheable) {
-      this.#cache[this.#nextSlot] = { bytes: Buffer.from(source.subarray(start, end)), head };
+      // A copy by `Buffer.from` would keep 64 KiB of Node's pool alive for as long as it is cached.
+      const bytes = Buffer.alloc(end - start);
+      source.copy(bytes, 0, start, end);
+      this.#cache[this.#nextSlot] = { bytes, head };
       this.#nextSlot = (this.#nextSlot + 1) % CACHED_BLOCKS_MAX;
     }
     return head;

@@ -36,6 +36,11 @@ class ResolvedService implements ServiceRevision {
     return this.#handlers.get(name);
   }
 
+  /** Frees the resolved handlers until the next lookup. */
+  release(): void {
+    this.#handlers = undefined;
+  }
+
   #resolve(): ReadonlyMap<string, ResolvedHandler> {
     const { deployment, service } = this;
     const handlers = service.handlers.map((handler) => ({ deployment, service, handler }));
@@ -89,7 +94,7 @@ interface SnapshotContext
 /** The cluster's protobuf contracts, by service name. */
 export type ServiceContracts = ReadonlyMap<string, ServiceContract> | undefined;
 
-/** An immutable view of the registry at one version. Each handler is resolved only once. */
+/** An immutable view of the registry at one version. Lookups reuse resolved handlers. */
 export class SchemaSnapshot implements SchemaView {
   readonly version: number;
   readonly document: SchemaDocument;
@@ -167,6 +172,9 @@ export class SchemaSnapshot implements SchemaView {
       const resolved = services[deployment.services.indexOf(service)] as ResolvedService;
       this.#latest.set(name, resolved);
       this.#callable.set(name, resolved);
+    }
+    for (const { services } of this.#deployments.values()) {
+      for (const each of services) if (this.#latest.get(each.service.name) !== each) each.release();
     }
     for (const release of document.releases?.filter(isReleaseRunning) ?? []) {
       for (const each of this.#deployments.get(release.deploymentId)?.services ?? [])

@@ -4,13 +4,16 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect as connectTcp } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { queryObjects } from "node:v8";
 
 import { afterEach, describe, expect, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
 import { findFreePorts } from "#fixtures/free-ports";
 import { skipWhen } from "#fixtures/skip";
 import { HTTP2_ERROR } from "#http2/protocol";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
+import { Http2Connection } from "#runtime/invoker/transport/own-http2/connection";
 import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
@@ -49,6 +52,20 @@ function post(
   const recorder = new Recorder();
   return { recorder, stream: transport.open({ method: "POST", path, headers: [] }, recorder) };
 }
+
+test("the transport of a deployment without calls frees its closed connections", async () => {
+  const count = () => queryObjects(Http2Connection, { format: "count" });
+  const before = count();
+  const { transport } = await start(echo, {}, { idleCloseMs: 50 });
+  await new Promise<void>((onEnd, onError) => {
+    const handlers = { onHead() {}, onData() {}, onEnd: () => onEnd(), onError };
+    transport.open({ method: "POST", path: "/", headers: [] }, handlers).end();
+  });
+
+  await until(() => transport.stats().connections === 0);
+
+  await eventually(() => expect(count()).toBeLessThanOrEqual(before));
+});
 
 describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", ({ secure }) => {
   test("10 MB both ways through windows of a few bytes", async () => {

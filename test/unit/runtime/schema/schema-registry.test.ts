@@ -164,6 +164,21 @@ describe("registration", () => {
     });
   });
 
+  test("an old version keeps no resolved handler until a call needs it again", async () => {
+    const registry = await open();
+    const deploy = (uri: string) =>
+      registry.registerDeployment(registration(uri, [service("S")]), false);
+    const { id } = (await deploy("http://a/")).deployment;
+    const resolve = () => registry.view().resolvePinnedHandler(id, "S", "run");
+    const before = resolve();
+
+    await deploy("http://b/");
+
+    expect(resolve()).not.toBe(before);
+    expect(resolve()).toEqual(before);
+    expect(resolve()).toBe(resolve());
+  });
+
   test("a removed deployment serves accepted calls until it is forgotten, and no new ones", async () => {
     const registry = await open();
     const described = service("S", {

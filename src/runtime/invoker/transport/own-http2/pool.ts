@@ -192,6 +192,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#connections = this.#connections.filter((each) => each !== connection);
     this.#closing.delete(connection);
     this.#spread.onClosed(connection.link);
+    this.#picker.batches.forget(connection);
     const { connectionsClosed, connectionsFailed } = this.#options.metrics;
     (error === undefined ? connectionsClosed : connectionsFailed).add();
     // The end of this connection may have shown a limit, which others have reached too.

@@ -55,6 +55,13 @@ export class CallBatches<T> {
     this.#left = size - 1;
   }
 
+  /** Lets go of a closed connection, since an old deployment may never get another batch. */
+  forget(choice: T): void {
+    if (this.#choice !== choice) return;
+    this.#choice = undefined;
+    this.#left = 0;
+  }
+
   /** A handler that has waited for a minute must not outweigh a hundred short ones. */
   noteDuration(durationMs: number): void {
     const boundedMs = Math.min(durationMs, 12 * SHORT.durationMs);
