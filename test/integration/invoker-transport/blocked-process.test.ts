@@ -1,11 +1,13 @@
 // Method: a real HTTP/2 server in a thread, whose event loop is blocked until the test frees it.
 import { once } from "node:events";
 import { createServer } from "node:http2";
-import { connect } from "node:net";
+import { connect, createServer as createTcpServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { connect as connectTls } from "node:tls";
 import { Worker } from "node:worker_threads";
 import { describe, type TestContext, test } from "vitest";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
+import { PingDeadline } from "#runtime/invoker/transport/ping-deadline";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { publishName } from "./fleet.ts";
 import { type Peer, Recorder, startHttp2, startRaw } from "./peers.ts";
@@ -163,5 +165,38 @@ test.for(["own", "node"] as const)(
     } while (retry.error?.code === "CONNECT_TIMEOUT");
 
     context.expect([first.error?.code, retry.status]).toEqual(["KEEP_ALIVE_TIMEOUT", 204]);
+  },
+);
+
+test.for([
+  ["cleartext", true],
+  ["TLS", false],
+] as const)(
+  "with %s, beside an address that only ends connections, a silent peer is blocked: %s",
+  async ([kind, expected], context) => {
+    const silent = createTcpServer((socket) => socket.resume());
+    const ending = createTcpServer((socket) => socket.resume().end());
+    await once(silent.listen(0, "127.0.0.1"), "listening");
+    const { port } = silent.address() as { port: number };
+    await once(ending.listen(port, "127.0.0.2"), "listening");
+    const socket = kind === "TLS" ? connectTls(port, "127.0.0.1") : connect(port, "127.0.0.1");
+    await once(socket, "connect");
+    const verdict = Promise.withResolvers<boolean>();
+    const deadline = new PingDeadline({
+      timeoutMs: TIMEOUT_MS,
+      nowMs: () => performance.now(),
+      socket: () => socket,
+      addresses: () => ["127.0.0.2"],
+      onMissed: (_, isBlocked) => verdict.resolve(isBlocked),
+    });
+    context.onTestFinished(() => {
+      deadline.stop();
+      socket.destroy();
+      for (const server of [silent, ending]) server.close();
+    });
+
+    deadline.start();
+
+    context.expect(await verdict.promise).toBe(expected);
   },
 );

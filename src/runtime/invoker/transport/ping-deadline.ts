@@ -11,6 +11,7 @@
 
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
 import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { CONNECTION_PREFACE } from "#http2/protocol";
@@ -96,13 +97,17 @@ function showsLoneBlock([own, ...others]: readonly Witness[], justMs: number): b
 }
 
 function witnessesOf({ socket, addresses, timeoutMs }: PingDeadlineOptions): Witness[] | undefined {
-  const { remoteAddress: own, remotePort: port } = (socket() ?? {}) as Partial<Socket>;
+  const {
+    remoteAddress: own,
+    remotePort: port,
+    encrypted,
+  } = (socket() ?? {}) as Partial<TLSSocket>;
   if (own === undefined || port === undefined) return undefined;
   const hosts = [...new Set([own, ...addresses()])].slice(0, 1 + OTHER_ADDRESSES_MAX);
-  return hosts.map((host) => witnessOf(host, port, timeoutMs));
+  return hosts.map((host) => witnessOf(host, port, timeoutMs, encrypted));
 }
 
-function witnessOf(host: string, port: number, timeoutMs: number): Witness {
+function witnessOf(host: string, port: number, timeoutMs: number, isTls = false): Witness {
   const address = `${host} ${port}`;
   const shared = witnesses.get(address);
   if (shared?.socket.destroyed === false) return shared;
@@ -114,7 +119,9 @@ function witnessOf(host: string, port: number, timeoutMs: number): Witness {
     witness.answeredAtMs = performance.now();
     close();
   });
-  for (const event of ["data", "end"]) socket.on(event, () => (witness.isUp = true));
+  // A proxy without a worker ends the connection too, so that proves nothing in cleartext.
+  for (const event of isTls ? ["data", "end"] : ["data"])
+    socket.on(event, () => (witness.isUp = true));
   // Many servers wait for the client. One with TLS refuses these bytes, or ends the connection.
   socket.write(CONNECTION_PREFACE + EMPTY_SETTINGS_FRAME, "latin1");
   witnesses.set(address, witness);
