@@ -174,7 +174,7 @@ test.for([
 ] as const)(
   "with %s, beside an address that only ends connections, a silent peer is blocked: %s",
   async ([kind, expected], context) => {
-    const silent = createTcpServer((socket) => socket.resume());
+    const silent = createTcpServer((socket) => socket.resume().unref());
     const ending = createTcpServer((socket) => socket.resume().end());
     await once(silent.listen(0, "127.0.0.1"), "listening");
     const { port } = silent.address() as { port: number };
