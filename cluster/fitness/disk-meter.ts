@@ -15,8 +15,8 @@ export class DiskMeter {
   syncMs: number | undefined;
   /** The fastest write of each recent second, so that a few slow ones among many do not count. */
   readonly #seconds: (number | undefined)[] = [];
-  /** Whether each of those seconds was slow, also for lack of CPU. */
-  readonly #wereSlow: boolean[] = [];
+  /** The same, with unfinished writes, and those that were slow for lack of CPU. */
+  readonly #observedMs: (number | undefined)[] = [];
   #fastestMs: number | undefined;
   #stalledSeconds = 0;
   #doubtSeconds = 0;
@@ -58,18 +58,25 @@ export class DiskMeter {
     this.#doubtSeconds = Math.max(this.#doubtSeconds - 1, 0);
     const isExplained = isShortOfCpu && (fastestMs ?? 0) * 4 >= SYNC_MS_MIN;
     this.#seconds.push(isExplained ? undefined : fastestMs);
-    this.#wereSlow.push((fastestMs ?? this.stallMs) >= SYNC_MS_MIN);
-    for (const each of [this.#seconds, this.#wereSlow])
+    this.#observedMs.push(fastestMs ?? (this.stallMs || undefined));
+    for (const each of [this.#seconds, this.#observedMs])
       each.splice(0, each.length - WINDOW_SECONDS);
     const known = this.#seconds.filter((ms) => ms !== undefined).sort((a, b) => a - b);
     const median = known[(known.length - 1) >> 1];
     // A disk that takes seconds for a write cannot fill the window, so its time counts instead.
     const isEnough = known.length * Math.max((median ?? 0) / 1_000, 1) >= SECONDS_MIN;
-    // A good median proves nothing beside several slow seconds. If all disks become slow together,
-    // the node whose median rises first would otherwise be unfit.
-    const isSettled = (median ?? 0) >= SYNC_MS_MIN || this.#wereSlow.filter(Boolean).length < 2;
-    this.syncMs =
-      isEnough && isSettled && known.length > 1 ? Math.round(median as number) : undefined;
+    const isClear = isEnough && known.length > 1 && this.#isSettled(median as number);
+    this.syncMs = isClear ? Math.round(median as number) : undefined;
     return fastestMs !== undefined;
+  }
+
+  /**
+   * A good median proves nothing beside two much slower seconds in a row. If all disks become slow
+   * together, the node whose median rises first, or falls last, would otherwise be unfit.
+   */
+  #isSettled(medianMs: number): boolean {
+    const slowMs = Math.max(SYNC_MS_MIN / 4, 2 * medianMs);
+    const areSlow = this.#observedMs.flatMap((ms) => (ms === undefined ? [] : ms >= slowMs));
+    return medianMs >= SYNC_MS_MIN || !areSlow.some((isSlow, at) => isSlow && areSlow[at + 1]);
   }
 }
