@@ -145,9 +145,7 @@ export class Readiness implements Feature {
     const neighbours = membership
       .nodes()
       .filter((node) => node.machine === machine && node.nodeId !== own)
-      .filter(
-        ({ workerState, storageState }) => workerState === "active" && storageState !== "gone",
-      );
+      .filter(({ storageState }) => storageState !== "gone");
     const answers = neighbours.map(({ nodeId, isAlive }) =>
       calls
         .call({ nodeId, service: CAUGHT_UP_SERVICE }, encodeJson({}), {
@@ -161,7 +159,10 @@ export class Readiness implements Feature {
           () => (isAlive || this.#heard.has(nodeId) ? ("nobody" as const) : undefined),
         ),
     );
-    return await Promise.all(answers);
+    // Nobody waits for a node that leaves, but it answers probes until then.
+    return (await Promise.all(answers)).filter(
+      (answer, index) => answer === "machine" || neighbours[index]?.workerState === "active",
+    );
   }
 }
 

@@ -149,6 +149,22 @@ test.each([
   expect(obstacleAfter("", 0)).toBe(text);
 });
 
+test.each([
+  [[4], "machine"],
+  [[], "nobody"],
+])("behind in %j, a node is ready beside a leaving thread that says %s", async (ids, answer) => {
+  const nodes = [1, 2].map((nodeId) => ({ nodeId, machine: "a", workerState: "draining" }));
+  const more = {
+    catchUp: async () => ({ partitionIds: ids, replacedNodeIds: ids }),
+    calls: { register() {}, call: async () => encodeJson(answer) },
+    membership: { self: nodes[0], nodes: () => nodes },
+  };
+
+  const obstacleAfter = await start("", [], {}, more, 1_000);
+
+  expect(obstacleAfter("", 0)).toBeUndefined();
+});
+
 test("a node that is behind is ready once a thread says later that its machine is", async () => {
   const nodes = [1, 2].map((nodeId) => ({ nodeId, machine: "a", workerState: "active" }));
   const answers = ["node", "node", "machine"];
