@@ -65,6 +65,8 @@ export function withDeploymentConditions(
   // quotes when the node drops its caches of decrypted data. The next failure adds new details.
   caches?.onDrop(() => {
     for (const deployment of refusing) conditions.report("DEPLOYMENT_REFUSES", { deployment });
+    // Further reports without a failure would bring back a condition that has ended.
+    refusing.clear();
     for (const deployment of keepFailing.keys()) {
       conditions.report("INVOCATIONS_KEEP_FAILING", { deployment });
     }

@@ -79,6 +79,9 @@ test("conditions stop quoting handlers", () => {
   caches.drop(() => true);
 
   expect([...details.values()]).toEqual([undefined, undefined]);
+  details.clear();
+  caches.drop(() => true);
+  expect(details.has("DEPLOYMENT_REFUSES")).toBe(false);
 });
 
 test("of the results that are kept for other nodes, those of the destroyed scope go", () => {
