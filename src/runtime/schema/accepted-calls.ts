@@ -30,15 +30,19 @@ export class AcceptedCallsSchemaView implements SchemaView {
    */
   #findOlder(service: string, handler: string): ResolvedHandler | undefined {
     const { deployments, removed } = this.#present.document;
-    const find = ({ id }: StoredDeployment) => this.#all.resolvePinnedHandler(id, service, handler);
+    // Only the chosen revision is resolved, since there can be thousands.
+    const find = ({ id, services }: StoredDeployment) => {
+      const found = services.findLast(({ name }) => name === service);
+      const hasHandler = found?.handlers.some(({ name }) => name === handler);
+      return found && hasHandler ? { id, revision: found.revision } : [];
+    };
     const newestOf = (isHeld: true | undefined) =>
       deployments
         .filter((each) => each.isHeld === isHeld)
-        .map(find)
-        .filter((found) => found !== undefined)
+        .flatMap(find)
         .toSorted((left, right) => right.revision - left.revision)[0];
-    const newest = newestOf(undefined) ?? newestOf(true);
-    return newest ?? removed.map(find).findLast((found) => found !== undefined);
+    const newest = newestOf(undefined) ?? newestOf(true) ?? removed.flatMap(find).at(-1);
+    return newest && this.#all.resolvePinnedHandler(newest.id, service, handler);
   }
 
   resolvePinnedHandler(
