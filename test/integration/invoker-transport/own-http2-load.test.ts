@@ -67,6 +67,23 @@ test("the transport of a deployment without calls frees its closed connections",
   await eventually(() => expect(count()).toBeLessThanOrEqual(before));
 });
 
+test.each(["own", "node"] as const)(
+  "the %s client closes an idle connection also after a call that was silent for longer",
+  async (http2Client) => {
+    const late: H2Handler = (stream) => {
+      setTimeout(() => stream.respond({ ":status": 204 }, { endStream: true }), 300);
+    };
+    const { transport } = await start(late, {}, { http2Client, idleCloseMs: 100 });
+    const { recorder, stream } = post(transport);
+    stream.end();
+    await recorder.over();
+
+    await until(() => transport.stats().connections === 0);
+
+    expect(recorder.status).toBe(204);
+  },
+);
+
 describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", ({ secure }) => {
   test("10 MB both ways through windows of a few bytes", async () => {
     const settings = { initialWindowSize: 3000 };

@@ -296,7 +296,8 @@ export class NodeHttp2Transport implements Transport {
       zeroAsInfinity(this.#options.keepAliveIntervalMs),
       pingPauseMs,
     );
-    client.setTimeout(Math.min(idleCloseMs, TIMER_DELAY_MS_MAX), () => {
+    client.setTimeout(Math.min(idleCloseMs, TIMER_DELAY_MS_MAX));
+    client.on("timeout", () => {
       if (session.streamsActive === 0 && idleCloseMs <= TIMER_DELAY_MS_MAX) client.close();
     });
     const deadline = new PingDeadline({

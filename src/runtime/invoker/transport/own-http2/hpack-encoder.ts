@@ -50,6 +50,10 @@ export class HpackEncoder {
     return this.#fields.bytes;
   }
 
+  forgetHeads(): void {
+    this.#heads.clear();
+  }
+
   #cachedHead(request: TransportRequest): Buffer {
     const cached = this.#heads.get(request.path);
     if (

@@ -193,6 +193,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#closing.delete(connection);
     this.#spread.onClosed(connection.link);
     this.#picker.batches.forget(connection);
+    if (this.#connections.length === 0) this.#encoder.forgetHeads();
     const { connectionsClosed, connectionsFailed } = this.#options.metrics;
     (error === undefined ? connectionsClosed : connectionsFailed).add();
     // The end of this connection may have shown a limit, which others have reached too.

@@ -90,7 +90,7 @@ test.each([
 
 test.each([
   ["data", "connect", "lost"],
-  ["end", "connect", "lost"],
+  ["end", "connect", "blocked"],
   ["connect", "connect", "blocked"],
   ["error", "connect", "blocked"],
   ["data", "data", "blocked"],
