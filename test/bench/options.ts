@@ -29,11 +29,19 @@ const LIMIT_PAIRS = ["plain", "scope", "key", "permit"] as const;
 const CLOSED_LOOPS = [...WORKLOADS, AGENT].map(({ name }) => name);
 const WORKLOAD_NAMES = [...CLOSED_LOOPS, TIMERS];
 const NODES_WORKLOADS = [...CLOSED_LOOPS, AT_LEADER];
-const NOT_WITH_REAL_WORK = ["scale", "profile", "clients", "deployment", "singles"] as const;
 const ROUND_OPTIONS = ["baseline", "rounds", "seconds", "warm-up", "port-base"];
 /** These modes refuse all other options. */
 const TAKEN_BY = {
   latency: [...ROUND_OPTIONS, "real-work", "targets", "nodes", "encryption"],
+  "real-work": [
+    ...ROUND_OPTIONS,
+    "only",
+    "targets",
+    "nodes",
+    "encryption",
+    "incompressible",
+    "cold",
+  ],
   threads: [...ROUND_OPTIONS, "clients"],
 };
 /** The server refuses a higher `worker.threads`. */
@@ -309,7 +317,7 @@ function parse(parameters: readonly string[]) {
 }
 
 function refuseOthers(mode: Options["mode"], given: readonly string[]): void {
-  if (mode === "latency" || mode === "threads") {
+  if (mode === "latency" || mode === "threads" || mode === "real-work") {
     const other = given.find((name) => name !== mode && !TAKEN_BY[mode].includes(name));
     if (other !== undefined) throw new UsageError(`--${mode} does not take --${other}`);
   }
@@ -330,8 +338,6 @@ function pickMode(values: ReturnType<typeof parse>["values"]): Options["mode"] {
   if (values.latency) return "latency";
   if (values.threads !== undefined) return "threads";
   if (values["real-work"]) {
-    const other = NOT_WITH_REAL_WORK.find((name) => values[name]);
-    if (other !== undefined) throw new UsageError(`--real-work does not take --${other}`);
     return "real-work";
   }
   if (values.incompressible) throw new UsageError("--incompressible needs --real-work");

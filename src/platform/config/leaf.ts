@@ -47,10 +47,10 @@ export function byteSize(bounds: Bounds = {}): SettingCodec<number> {
   );
 }
 
-export function integer(bounds: Bounds = {}): SettingCodec<number> {
+export function integer(bounds: Bounds = {}, expected = "a whole number"): SettingCodec<number> {
   return settingCodec(describeRange("a whole number", bounds, String), (value) => {
     const number = toNumber(value);
-    if (!Number.isSafeInteger(number)) throw new ValueError("a whole number", value);
+    if (!Number.isSafeInteger(number)) throw new ValueError(expected, value);
     return within(number, value, bounds, String);
   });
 }
@@ -65,7 +65,7 @@ export function decimal(bounds: Bounds = {}): SettingCodec<number> {
 
 /** A whole number, or the word `unlimited`, which is decoded to `Infinity`. */
 export function integerOrUnlimited(bounds: Bounds = {}): SettingCodec<number> {
-  const bounded = integer(bounds);
+  const bounded = integer(bounds, 'a whole number or "unlimited"');
   return settingCodec(
     `${describeAcceptedValues(bounded)}, or unlimited`,
     (value) => (value === "unlimited" ? Number.POSITIVE_INFINITY : bounded.parse(value)),
@@ -75,7 +75,7 @@ export function integerOrUnlimited(bounds: Bounds = {}): SettingCodec<number> {
 
 /** A whole number, or the word `auto`. */
 export function integerOrAuto(bounds: Bounds = {}): SettingCodec<number | "auto"> {
-  const bounded = integer(bounds);
+  const bounded = integer(bounds, 'a whole number or "auto"');
   return settingCodec(`${describeAcceptedValues(bounded)}, or auto`, (value) =>
     value === "auto" ? value : bounded.parse(value),
   );

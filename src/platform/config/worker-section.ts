@@ -12,7 +12,7 @@ export const workerSection = z
         "Number of cores that the server uses. Above 1, it runs a node for each core, behind " +
           "one ingress port; their node ports follow the configured one. You can change the " +
           "number at every start. With auto, it follows the cores and the memory of the machine " +
-          "or container.",
+          "or container. 0 means 1.",
       ),
     "cleanup-interval": duration({ min: 1 })
       .default(3_600_000)

@@ -93,7 +93,7 @@ export async function verifyPartitions(
 }
 
 function renderVerified(partitions: readonly VerifiedPartition[]): string {
-  return renderTable(
+  const table = renderTable(
     ["ID", "REPLICAS", "EQUAL", "DIFFERENT ON", "NO DIGEST FROM"],
     partitions.map(({ partitionId, kind, count, nodes = [], missing = [] }) => [
       partitionId,
@@ -103,4 +103,6 @@ function renderVerified(partitions: readonly VerifiedPartition[]): string {
       formatNodeIds(missing),
     ]),
   );
+  if (partitions.every(({ kind }) => kind !== "unknown")) return table;
+  return `${table}\n\nunknown: the partition has only one replica, or its leader gave no answer.`;
 }
