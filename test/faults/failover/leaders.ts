@@ -75,8 +75,9 @@ export async function spreadLeaders(cluster: TestCluster): Promise<void> {
 export function verifyReplicas(
   cluster: TestCluster,
   timeoutMs = VERIFY_TIMEOUT_MS,
+  ids: readonly number[] = [],
 ): Promise<readonly VerifiedPartition[]> {
-  return ask(cluster, (client) => verifyPartitions(client, []), timeoutMs);
+  return ask(cluster, (client) => verifyPartitions(client, ids), timeoutMs);
 }
 
 /** Says that an upgrade is over. Returns the format in which the nodes write from then on. */

@@ -77,12 +77,14 @@ export async function countBySql(admin: string, query: string): Promise<number> 
 
 /** A leader that hands over compares nothing, so this asks again while some are undecided. */
 export async function findUnequalReplicas(cluster: TestCluster): Promise<string[]> {
-  let problems: string[] = [];
-  await poll(async () => {
-    const verified = await verifyReplicas(cluster, LONG.timeoutMs);
-    const others = verified.filter(({ kind, count = 0 }) => kind !== "equal" || count < NODE_COUNT);
-    problems = others.map((partition) => JSON.stringify(partition));
+  let others: Awaited<ReturnType<typeof verifyReplicas>> = [];
+  const compare = async () => {
+    const ids = others.map(({ partitionId }) => partitionId);
+    const verified = await verifyReplicas(cluster, LONG.timeoutMs, ids);
+    others = verified.filter(({ kind, count = 0 }) => kind !== "equal" || count < NODE_COUNT);
     return others.length > 0 && others.every(({ kind }) => kind !== "diverged") && "undecided";
-  });
-  return problems;
+  };
+  // The first comparison of an aged cluster alone outlasts the patience of `poll`.
+  if (await compare()) await poll(compare);
+  return others.map((partition) => JSON.stringify(partition));
 }
