@@ -90,3 +90,17 @@ test("a stall counts from 200 ms on, and ends with its write", () => {
   meter.noteWrite(1_000_000, 9_000);
   expect([meter.isInDoubt, stallAt(9_000)]).toEqual([false, 1_000]);
 });
+
+test("a write that lasts through two seconds makes a good median unclear", () => {
+  const meter = new DiskMeter();
+  for (let second = 0; second < 6; second++) {
+    meter.noteWrite(1, 9);
+    meter.endSecond(0, false);
+  }
+  const syncMsAt = (writingMs: number) => {
+    meter.endSecond(writingMs, false);
+    return meter.syncMs;
+  };
+
+  expect([500, 1_500].map(syncMsAt)).toEqual([9, undefined]);
+});
