@@ -1,15 +1,16 @@
 // Method: a real HTTP/2 server in a thread, whose event loop is blocked until the test frees it.
 import { once } from "node:events";
-import { createServer } from "node:http2";
+import { createSecureServer, createServer } from "node:http2";
 import { connect, createServer as createTcpServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { Worker } from "node:worker_threads";
 import { describe, type TestContext, test } from "vitest";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { PingDeadline } from "#runtime/invoker/transport/ping-deadline";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { publishName } from "./fleet.ts";
+import { LOCALHOST_CERTIFICATE, LOCALHOST_KEY } from "./localhost-certificate.ts";
 import { type Peer, Recorder, startHttp2, startRaw } from "./peers.ts";
 
 const TIMEOUT_MS = 600;
@@ -168,17 +169,26 @@ test.for(["own", "node"] as const)(
   },
 );
 
+const TLS = { cert: LOCALHOST_CERTIFICATE, key: LOCALHOST_KEY };
+const NEIGHBOURS = {
+  "an empty proxy": () => createTcpServer((socket) => socket.resume().end()),
+  "an empty proxy that ends TLS": () => createTlsServer(TLS, (socket) => socket.resume().end()),
+  "a worker": () => createSecureServer(TLS),
+};
+
 test.for([
-  ["cleartext", true],
-  ["TLS", false],
+  ["cleartext", "an empty proxy", true],
+  ["TLS", "an empty proxy", true],
+  ["TLS", "an empty proxy that ends TLS", true],
+  ["TLS", "a worker", false],
 ] as const)(
-  "with %s, beside an address that only ends connections, a silent peer is blocked: %s",
-  async ([kind, expected], context) => {
+  "with %s, beside %s at another address, a silent peer is blocked: %s",
+  async ([kind, neighbour, expected], context) => {
     const silent = createTcpServer((socket) => socket.resume().unref());
-    const ending = createTcpServer((socket) => socket.resume().end());
+    const other = NEIGHBOURS[neighbour]();
     await once(silent.listen(0, "127.0.0.1"), "listening");
     const { port } = silent.address() as { port: number };
-    await once(ending.listen(port, "127.0.0.2"), "listening");
+    await once(other.listen(port, "127.0.0.2"), "listening");
     const socket = kind === "TLS" ? connectTls(port, "127.0.0.1") : connect(port, "127.0.0.1");
     await once(socket, "connect");
     const verdict = Promise.withResolvers<boolean>();
@@ -192,7 +202,7 @@ test.for([
     context.onTestFinished(() => {
       deadline.stop();
       socket.destroy();
-      for (const server of [silent, ending]) server.close();
+      for (const server of [silent, other]) server.close();
     });
 
     deadline.start();

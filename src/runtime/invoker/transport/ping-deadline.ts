@@ -11,7 +11,7 @@
 
 import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { TLSSocket } from "node:tls";
+import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "node:tls";
 import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { CONNECTION_PREFACE } from "#http2/protocol";
@@ -24,12 +24,13 @@ const LATE_SHARE = 0.25;
 const SHARED_SHARE = 0.5;
 const OTHER_ADDRESSES_MAX = 8;
 const EMPTY_SETTINGS_FRAME = "\0\0\0\x04\0\0\0\0\0";
+/** A witness carries no request and ignores what it reads, so any certificate will do. */
+const WITNESS_TLS = { ALPNProtocols: ["h2"], rejectUnauthorized: false };
 
 interface Witness {
   /** The socket is destroyed once the peer answers or closes it. */
   readonly socket: Socket;
   answeredAtMs?: number;
-  isUp?: boolean;
 }
 
 /** The latest witness of each address, while further pings may share it. */
@@ -93,7 +94,7 @@ export class PingDeadline {
 function showsLoneBlock([own, ...others]: readonly Witness[], justMs: number): boolean {
   if (own === undefined) return false;
   if (own.socket.destroyed) return performance.now() - (own.answeredAtMs ?? -Infinity) < justMs;
-  return !own.socket.connecting && !others.some(({ isUp }) => isUp);
+  return !own.socket.connecting && others.every(({ answeredAtMs }) => answeredAtMs === undefined);
 }
 
 function witnessesOf({ socket, addresses, timeoutMs }: PingDeadlineOptions): Witness[] | undefined {
@@ -101,28 +102,33 @@ function witnessesOf({ socket, addresses, timeoutMs }: PingDeadlineOptions): Wit
     remoteAddress: own,
     remotePort: port,
     encrypted,
+    servername,
   } = (socket() ?? {}) as Partial<TLSSocket>;
   if (own === undefined || port === undefined) return undefined;
   const hosts = [...new Set([own, ...addresses()])].slice(0, 1 + OTHER_ADDRESSES_MAX);
-  return hosts.map((host) => witnessOf(host, port, timeoutMs, encrypted));
+  const tls = encrypted && { ...WITNESS_TLS, servername: servername || undefined };
+  return hosts.map((host) => witnessOf(host, port, timeoutMs, tls));
 }
 
-function witnessOf(host: string, port: number, timeoutMs: number, isTls = false): Witness {
+function witnessOf(
+  host: string,
+  port: number,
+  timeoutMs: number,
+  tls?: ConnectionOptions,
+): Witness {
   const address = `${host} ${port}`;
   const shared = witnesses.get(address);
   if (shared?.socket.destroyed === false) return shared;
-  const socket = connect({ host, port }).unref();
+  const socket = (tls ? connectTls({ ...tls, host, port }) : connect({ host, port })).unref();
   const witness: Witness = { socket };
   const close = (): void => void socket.destroy();
   socket.on("error", close).on("end", close);
+  // Only an answer shows a worker, since a proxy without one also accepts and ends connections.
   socket.on("data", () => {
     witness.answeredAtMs = performance.now();
     close();
   });
-  // A proxy without a worker ends the connection too, so that proves nothing in cleartext.
-  for (const event of isTls ? ["data", "end"] : ["data"])
-    socket.on(event, () => (witness.isUp = true));
-  // Many servers wait for the client. One with TLS refuses these bytes, or ends the connection.
+  // Many servers wait for the client.
   socket.write(CONNECTION_PREFACE + EMPTY_SETTINGS_FRAME, "latin1");
   witnesses.set(address, witness);
   backgroundScheduler.after(Math.ceil(SHARED_SHARE * timeoutMs), () => witnesses.delete(address));
