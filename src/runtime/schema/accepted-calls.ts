@@ -12,6 +12,8 @@ export class AcceptedCallsSchemaView implements SchemaView {
   readonly version: number;
   readonly #present: SchemaSnapshot;
   readonly #all: SchemaSnapshot;
+  /** The handlers that `#findOlder` has found, since each search reads all deployments. */
+  readonly #older = new Map<string, ResolvedHandler>();
 
   /** `present` is the current registry. `all` also has the deployments that were removed. */
   constructor(present: SchemaSnapshot, all: SchemaSnapshot) {
@@ -29,6 +31,8 @@ export class AcceptedCallsSchemaView implements SchemaView {
    * first, then those whose gradual release was not promoted, then the removed ones.
    */
   #findOlder(service: string, handler: string): ResolvedHandler | undefined {
+    const target = JSON.stringify([service, handler]);
+    if (this.#older.has(target)) return this.#older.get(target);
     const { deployments, removed } = this.#present.document;
     // Only the chosen revision is resolved, since there can be thousands.
     const find = ({ id, services }: StoredDeployment) => {
@@ -42,7 +46,9 @@ export class AcceptedCallsSchemaView implements SchemaView {
         .flatMap(find)
         .toSorted((left, right) => right.revision - left.revision)[0];
     const newest = newestOf(undefined) ?? newestOf(true) ?? removed.flatMap(find).at(-1);
-    return newest && this.#all.resolvePinnedHandler(newest.id, service, handler);
+    const resolved = newest && this.#all.resolvePinnedHandler(newest.id, service, handler);
+    if (resolved !== undefined) this.#older.set(target, resolved);
+    return resolved;
   }
 
   resolvePinnedHandler(
