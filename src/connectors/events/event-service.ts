@@ -45,7 +45,11 @@ export interface EventServiceOptions extends DeliveryOptions {
   readonly secrets: SecretEncryptor;
   /** Whether a registered deployment has a service of this name. */
   isRegistered(service: string): boolean;
-  onChange(deployments: readonly StoredDeployment[], rules: readonly EventRule[]): void;
+  onChange(
+    deployments: readonly StoredDeployment[],
+    rules: readonly EventRule[],
+    destinations: readonly string[],
+  ): void;
   /** Resolves when every partition applies this node's current rules. */
   whenRulesApply(): Promise<void>;
 }
@@ -251,6 +255,7 @@ export class EventService {
     this.#options.onChange(
       document.destinations.map(deploymentForDestination),
       partitionRulesOf(document),
+      document.destinations.map(({ name }) => name),
     );
   }
 }

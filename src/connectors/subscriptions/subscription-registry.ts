@@ -44,7 +44,7 @@ export const SUBSCRIPTIONS_DOCUMENT_BYTES_MAX = 1024 * 1024;
 export class SubscriptionRegistry {
   readonly #document: VersionedDocument<SubscriptionDocument>;
   #content = EMPTY;
-  #onChange = (): void => undefined;
+  readonly #listeners: (() => void)[] = [];
 
   private constructor(
     store: DocumentStore,
@@ -72,7 +72,7 @@ export class SubscriptionRegistry {
       },
       onChange: (content) => {
         this.#content = content;
-        this.#onChange();
+        for (const listener of this.#listeners) listener();
       },
     });
   }
@@ -101,7 +101,7 @@ export class SubscriptionRegistry {
   }
 
   onChange(callback: () => void): void {
-    this.#onChange = callback;
+    this.#listeners.push(callback);
   }
 
   /** @throws ServerError `REGISTRY_BUSY`, `REGISTRY_FULL`, or whatever the change throws */

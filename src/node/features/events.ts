@@ -119,6 +119,7 @@ class NodeEvents {
   async #openService(): Promise<EventService> {
     const { world, logger, metrics, cluster, registry, secrets, kafka, deployments } = this.#parts;
     const { EventService } = await import("#connectors/events/index");
+    const { attempts, duration, delay } = metrics.events;
     const service: EventService = new EventService({
       clock: world.clock,
       scheduler: world.scheduler,
@@ -132,7 +133,8 @@ class NodeEvents {
       secrets,
       isRegistered: (service) => registry.view().latestRevision(service) !== undefined,
       whenRulesApply: () => this.#whenRulesApply(),
-      onChange: (builtIn, rules) => {
+      onChange: (builtIn, rules, destinations) => {
+        for (const family of [attempts, duration, delay]) family.retain(destinations);
         deployments.builtIn = service;
         registry.setBuiltIn(builtIn);
         this.#rules = rules;
@@ -140,7 +142,6 @@ class NodeEvents {
         this.#publishRules();
       },
       onAttempt: ({ destination, outcome, durationMs, ageMs }) => {
-        const { attempts, duration, delay } = metrics.events;
         attempts.with(destination, outcome).add();
         duration.with(destination).observe(durationMs / MS_PER_SECOND);
         if (outcome === "delivered") delay.with(destination).observe(ageMs / MS_PER_SECOND);
@@ -170,11 +171,14 @@ class NodeEvents {
   }
 
   #publishRules(): void {
-    const { host, rules, registry, cluster, world, conditions, keys } = this.#parts;
+    const { host, rules, registry, cluster, world, conditions, keys, metrics } = this.#parts;
     const { format } = cluster;
     this.#publishedFormat = format;
     const limits = rulesFromDocument(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
     const declared = limitRulesFromMetadata(rules.registry.view(), registry.view());
+    const patterns = [...rules.registry.view().rules, ...declared].map(({ pattern }) => pattern);
+    // A limit without a rule counts its refusals under the empty pattern.
+    metrics.limits.refusals.retain(["", ...patterns]);
     conditions.replace("METADATA_IGNORED", findInvalidFlowMetadata(registry.view()));
     conditions.replace("METADATA_UNKNOWN", ineffectiveMetadataFindings(registry.view()));
     conditions.replace(

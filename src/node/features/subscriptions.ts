@@ -20,6 +20,7 @@ import type { NodeParts } from "../feature.ts";
 import {
   createSourceRecordCounter,
   observeSubscriptions,
+  retainSubscriptions,
 } from "../metrics/subscription-metrics.ts";
 import { scopeFeatureFlags } from "../settings.ts";
 import type { NodeKafka } from "./kafka.ts";
@@ -81,6 +82,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     count: createSourceRecordCounter(metrics),
   });
   observeSubscriptions(metrics, () => runner.readings());
+  registry.onChange(() => retainSubscriptions(metrics, registry.view().subscriptions));
   cluster.calls.register(REPORT_SERVICE, async () => encodeJson(runner.reports()));
   return {
     service,

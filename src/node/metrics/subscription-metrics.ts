@@ -27,6 +27,13 @@ export function createSourceRecordCounter({
   };
 }
 
+/** Removes the counters of deleted subscriptions. */
+export function retainSubscriptions({ subscriptions }: Metrics, present: readonly Subscription[]) {
+  const ids = present.map(({ id }) => id);
+  subscriptions.records.retain(ids);
+  subscriptions.kafkaRecords.retain(ids);
+}
+
 export function observeSubscriptions(
   { subscriptions }: Metrics,
   readings: () => readonly RunningSubscription[],

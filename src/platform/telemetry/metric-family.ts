@@ -77,12 +77,18 @@ export class MetricFamily<Metric> extends Described implements CollectableFamily
     return node.metric;
   }
 
-  /** Removes a series, such as that of a partition that has moved to another node. */
-  remove(...labels: readonly string[]): void {
-    let node: LabelNode<Metric> | undefined = this.#root;
-    for (const label of labels) node = node?.children.get(label);
-    if (node !== undefined) node.metric = undefined;
-    this.#series.delete(keyOf(labels));
+  /**
+   * Removes the series whose first label names none of `owners`, such as those of a deleted
+   * subscription. A result of `with` that a caller has kept is no longer printed then.
+   */
+  retain(owners: readonly string[]): void {
+    const kept = new Set([...owners, OVERFLOW_LABEL]);
+    for (const [key, { labels }] of this.#series) {
+      const [owner = ""] = Object.values(labels);
+      if (kept.has(owner)) continue;
+      this.#series.delete(key);
+      this.#root.children.delete(owner);
+    }
   }
 
   /** Returns all series that have been created so far. */

@@ -183,6 +183,21 @@ test("dead letters are listed, and sent again with their ids and in order", asyn
   );
 });
 
+test("a deleted destination takes its metric series with it", async () => {
+  const scrape = async () => (await fetch(`${node.node}/metrics`)).text();
+  for (const name of ["stays", "leaves"]) {
+    await create(name);
+    await call("a/emit", { to: name, events: [1] });
+    await expect.poll(scrape).toContain(`destination="${name}"`);
+  }
+
+  const remove = async () => (await admin("DELETE", `${DESTINATIONS}/leaves`)).status;
+  await expect.poll(remove).toBeLessThan(300);
+
+  expect(await scrape()).not.toContain('destination="leaves"');
+  expect(await scrape()).toContain('destination="stays"');
+});
+
 test("after a rotation both secrets verify, and after one without overlap only the newest", async () => {
   const first = await create("keys");
   const second = (await admin("POST", `${DESTINATIONS}/keys/rotate-secret`, {})).json.secret;

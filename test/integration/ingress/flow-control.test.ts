@@ -119,3 +119,18 @@ test("a handler that waits for a permit is shown so, and is no lost wait", async
     invocations: [],
   });
 });
+
+test("a deleted rule takes its count of refusals with it", async () => {
+  const scrape = async () => (await fetch(`${node.node}/metrics`)).text();
+  const rules = [{ pattern: "model/leaves", rates: ["1/1d"], max_waiting: 0 }];
+  await admin("PUT", "/stet/rule-sets/tenant", { rules });
+  for (const tenant of ["leaves", "leaves", "stays", "stays"]) {
+    await post("Model/ask", { "x-tenant": tenant });
+  }
+  expect(await scrape()).toMatch(/^stet_limit_refusals_total.*"model\/leaves"/m);
+
+  await admin("PUT", "/stet/rule-sets/tenant?replace=true", { rules: [] });
+
+  expect(await scrape()).not.toMatch(/^stet_limit_refusals_total.*"model\/leaves"/m);
+  expect(await scrape()).toMatch(/^stet_limit_refusals_total.*"model\/\*"/m);
+});

@@ -349,7 +349,10 @@ test("the commands create, pause, describe, change, resume and delete an outbox"
   await stet("resume", id);
   await whenEmpty();
   expect(await tallyOf(node, "paused")).toEqual({ count: 4, disorder: 0 });
+  const scrape = async () => (await fetch(`${node.node}/metrics`)).text();
+  expect(await scrape()).toMatch(new RegExp(`^stet_subscription_records_total.*"${id}"`, "m"));
   await stet("delete", id, "--yes");
+  await expect.poll(scrape).not.toContain(id);
   await expect(stet("describe", id)).rejects.toThrow(`subscription '${id}' does not exist`);
 });
 

@@ -46,12 +46,29 @@ describe("metrics", () => {
     const family = registry.counter("starts_total", "Starts.", ["partition"]);
     family.with("1").add();
 
-    family.remove("1");
+    family.retain([]);
     const removed = await registry.render(0);
     family.with("1").add();
 
     expect(removed).not.toContain('partition="1"');
     expect(await registry.render(0)).toContain('restate_starts_total{partition="1"} 1');
+  });
+
+  test("make room for new owners, and keep the series of those that stay", async () => {
+    const registry = new MetricRegistry({});
+    const family = registry.counter("records_total", "Records.", ["subscription", "stream"]);
+    for (let i = 0; i < 2_010; i++) family.with(`sub-${i >> 1}`, `${i % 2}`).add();
+
+    family.retain(["sub-7", "new"]);
+    family.with("new", "0").add();
+    family.with("sub-7", "1").add();
+
+    expect((await registry.render(0)).match(/\{.*/g)).toEqual([
+      '{subscription="sub-7",stream="0"} 1',
+      '{subscription="sub-7",stream="1"} 2',
+      '{subscription="other",stream="other"} 10',
+      '{subscription="new",stream="0"} 1',
+    ]);
   });
 
   test("put series beyond the limit into one series", async () => {
