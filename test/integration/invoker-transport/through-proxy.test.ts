@@ -69,6 +69,19 @@ test.each([
   expect(asked).toEqual([askedFor(asking)]);
 });
 
+test.each([
+  ["h2", "own"],
+  ["h2", "node"],
+  ["http1", "own"],
+] as const)("%s with the %s client checks a certificate against the IP address", async (...way) => {
+  peer = await (way[0] === "h2" ? startHttp2 : startHttp1)(() => {}, { secure: true });
+  const { url } = await startProxy();
+
+  const failed = call("https://192.0.2.1:9080", url, ...way);
+
+  await expect(failed).rejects.toThrow(/192\.0\.2\.1 is not in the cert/);
+});
+
 test("a proxy that allows no tunnels is spoken to as if it were the deployment", async () => {
   const authorities: unknown[] = [];
   peer = await startHttp2((stream, headers) => {

@@ -76,9 +76,10 @@ export function openTls(
   const { host, port } = target;
   const way =
     proxy === undefined
-      ? { host, port, noDelay: true, ...lookup }
+      ? { port, noDelay: true, ...lookup }
       : { socket: new ProxyTunnel(target, proxy) };
-  return connectTls({ ...tlsOptions(target, options), ...more, ...way });
+  // Without `host`, Node would check the certificate of a tunnelled IP address against "localhost".
+  return connectTls({ ...tlsOptions(target, options), ...more, ...way, host });
 }
 
 function directReads(hooks: SocketHooks): OnReadOpts {
