@@ -1,11 +1,13 @@
 // Method: a real HTTP/2 server in a thread, whose event loop is blocked until the test frees it.
 import { once } from "node:events";
 import { createSecureServer, createServer } from "node:http2";
-import { connect, createServer as createTcpServer } from "node:net";
+import { connect, createServer as createTcpServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { Worker } from "node:worker_threads";
 import { describe, type TestContext, test } from "vitest";
+import { startHttpProxy } from "#fixtures/http-proxy";
+import { ProxyRules } from "#platform/outbound/index";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { PingDeadline } from "#runtime/invoker/transport/ping-deadline";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
@@ -13,13 +15,14 @@ import { publishName } from "./fleet.ts";
 import { LOCALHOST_CERTIFICATE, LOCALHOST_KEY } from "./localhost-certificate.ts";
 import { type Peer, Recorder, startHttp2, startRaw } from "./peers.ts";
 
+const TLS = { cert: LOCALHOST_CERTIFICATE, key: LOCALHOST_KEY };
 const TIMEOUT_MS = 600;
 /** Two pings are missed in this time. */
 const BLOCK_MS = 2.5 * TIMEOUT_MS;
 
 const SERVER = `
-  const { parentPort, workerData: { gate, callCount } } = require("node:worker_threads");
-  const server = require("node:http2").createServer();
+  const { parentPort, workerData: { gate, callCount, tls } } = require("node:worker_threads");
+  const server = require("node:http2")[tls ? "createSecureServer" : "createServer"](tls);
   const streams = [];
   server.on("sessionError", () => {}).on("stream", (stream) => {
     if (streams.push(stream.on("error", () => {})) < callCount) return;
@@ -33,9 +36,17 @@ const SERVER = `
   server.listen(0, "127.0.0.1", () => parentPort.postMessage(server.address().port));`;
 
 /** The server blocks once it has this many calls. */
-async function startBlockingServer({ onTestFinished }: TestContext, callCount: number) {
+async function startBlockingServer(
+  { onTestFinished }: TestContext,
+  callCount: number,
+  tls?: object,
+) {
   const gate = new Int32Array(new SharedArrayBuffer(4));
-  const worker = new Worker(SERVER, { eval: true, workerData: { gate, callCount }, execArgv: [] });
+  const worker = new Worker(SERVER, {
+    eval: true,
+    workerData: { gate, callCount, tls },
+    execArgv: [],
+  });
   onTestFinished(async () => void (await worker.terminate()));
   const [port] = (await once(worker, "message")) as [number];
   const free = () => {
@@ -169,7 +180,78 @@ test.for(["own", "node"] as const)(
   },
 );
 
-const TLS = { cert: LOCALHOST_CERTIFICATE, key: LOCALHOST_KEY };
+test.concurrent.for([
+  ["http", "own"],
+  ["http", "node"],
+  ["https", "own"],
+  ["https", "node"],
+] as const)(
+  "through a tunnel, %s with the %s client waits for a blocked process while the proxy reaches it",
+  async ([scheme, http2Client], context) => {
+    const server = await startBlockingServer(context, 1, scheme === "https" ? TLS : undefined);
+    let port: number | undefined = server.port;
+    const proxy = await startHttpProxy(() => port);
+    const transport = createTransport(
+      { uri: `${scheme}://service.invalid:${port}`, protocol: "h2" },
+      {
+        http2Client,
+        keepAliveIntervalMs: 100,
+        keepAliveTimeoutMs: TIMEOUT_MS,
+        proxies: new ProxyRules({ all: proxy.url }),
+        tls: { certificateAuthorities: [LOCALHOST_CERTIFICATE] },
+      },
+    );
+    context.onTestFinished(() => {
+      proxy.close();
+      return transport.close();
+    });
+    const call = new Recorder();
+    transport.open({ method: "POST", path: "/", headers: [] }, call).end();
+    await server.blocked;
+    await sleep(BLOCK_MS);
+    context.expect(call.error).toBeUndefined();
+
+    port = undefined;
+    await call.over();
+
+    context.expect(call.error?.code).toBe("KEEP_ALIVE_TIMEOUT");
+  },
+);
+
+test.concurrent.for(["own", "node"] as const)(
+  "the %s client uses no idle connection again whose end the peer has not confirmed",
+  async (http2Client, context) => {
+    const server = await startHttp2((stream) =>
+      stream.respond({ ":status": 204 }, { endStream: true }),
+    );
+    const sockets: Socket[] = [];
+    const relay = await startRaw((socket) => {
+      const backend = connect(server.port, "127.0.0.1").on("error", () => {});
+      sockets.push(socket, backend);
+      socket.pipe(backend).pipe(socket);
+    });
+    const transport = createTransport(
+      { uri: `http://127.0.0.1:${relay.port}`, protocol: "h2" },
+      { http2Client, idleCloseMs: TIMEOUT_MS },
+    );
+    context.onTestFinished(async () => {
+      await Promise.all([transport.close(), relay.stop(), server.stop()]);
+    });
+    const call = async () => {
+      const recorder = new Recorder();
+      transport.open({ method: "POST", path: "/", headers: [] }, recorder).end();
+      await recorder.over();
+      return recorder.error ?? recorder.status;
+    };
+    await call();
+
+    for (const socket of sockets) socket.unpipe();
+    await sleep(BLOCK_MS);
+
+    context.expect(await call()).toBe(204);
+  },
+);
+
 const NEIGHBOURS = {
   "an empty proxy": () => createTcpServer((socket) => socket.resume().end()),
   "an empty proxy that ends TLS": () => createTlsServer(TLS, (socket) => socket.resume().end()),

@@ -298,13 +298,13 @@ export class NodeHttp2Transport implements Transport {
     );
     client.setTimeout(Math.min(idleCloseMs, TIMER_DELAY_MS_MAX));
     client.on("timeout", () => {
-      if (session.streamsActive === 0 && idleCloseMs <= TIMER_DELAY_MS_MAX) client.close();
+      if (session.streamsActive === 0 && idleCloseMs <= TIMER_DELAY_MS_MAX) session.link.retire();
     });
     const deadline = new PingDeadline({
       timeoutMs: this.#options.keepAliveTimeoutMs,
       nowMs: () => performance.now(),
       socket: () => client.socket,
-      addresses: this.#spread.addresses,
+      ...this.#spread.routes,
       onMissed: (error, isBlocked) => {
         this.#spread.leave(session.link);
         const open = [...session.requests].filter(([stream]) => !stream.isOver);

@@ -15,7 +15,9 @@ import { type ConnectionOptions, connect as connectTls, type TLSSocket } from "n
 import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { CONNECTION_PREFACE } from "#http2/protocol";
+import type { DeploymentTarget } from "./deployment-target.ts";
 import { zeroAsInfinity } from "./or-never.ts";
+import { ProxyTunnel } from "./proxy-tunnel.ts";
 import { TransportError } from "./transport.ts";
 
 /** A ping is late after this share of its timeout. */
@@ -29,7 +31,9 @@ const WITNESS_TLS = { ALPNProtocols: ["h2"], rejectUnauthorized: false };
 
 interface Witness {
   /** The socket is destroyed once the peer answers or closes it. */
-  readonly socket: Socket;
+  readonly socket: Duplex;
+  /** This is the connection below TLS, or the socket itself. */
+  readonly carrier: Socket | ProxyTunnel;
   answeredAtMs?: number;
 }
 
@@ -44,9 +48,14 @@ export interface PingDeadlineOptions {
   readonly heardAtMs?: () => number;
   readonly socket: () => Duplex | undefined;
   readonly addresses: () => readonly string[];
+  /** This is set if the deployment is reached through a proxy. */
+  readonly proxied?: { readonly target: DeploymentTarget; readonly proxy: URL } | undefined;
   /** Called after each timeout without an answer, until `stop`. */
   readonly onMissed: (error: TransportError, isBlocked: boolean) => void;
 }
+
+/** The ways on which witnesses reach a deployment. */
+export type WitnessRoutes = Pick<PingDeadlineOptions, "addresses" | "proxied">;
 
 export class PingDeadline {
   readonly #options: PingDeadlineOptions;
@@ -94,33 +103,38 @@ export class PingDeadline {
 function showsLoneBlock([own, ...others]: readonly Witness[], justMs: number): boolean {
   if (own === undefined) return false;
   if (own.socket.destroyed) return performance.now() - (own.answeredAtMs ?? -Infinity) < justMs;
-  return !own.socket.connecting && others.every(({ answeredAtMs }) => answeredAtMs === undefined);
+  return !own.carrier.connecting && others.every(({ answeredAtMs }) => answeredAtMs === undefined);
 }
 
-function witnessesOf({ socket, addresses, timeoutMs }: PingDeadlineOptions): Witness[] | undefined {
-  const {
-    remoteAddress: own,
-    remotePort: port,
-    encrypted,
-    servername,
-  } = (socket() ?? {}) as Partial<TLSSocket>;
-  if (own === undefined || port === undefined) return undefined;
-  const hosts = [...new Set([own, ...addresses()])].slice(0, 1 + OTHER_ADDRESSES_MAX);
+function witnessesOf(options: PingDeadlineOptions): Witness[] | undefined {
+  const { socket, addresses, proxied, timeoutMs } = options;
+  const pinged = (socket() ?? {}) as Partial<TLSSocket>;
+  const { remoteAddress: own, remotePort: port, encrypted, servername } = pinged;
   const tls = encrypted && { ...WITNESS_TLS, servername: servername || undefined };
-  return hosts.map((host) => witnessOf(host, port, timeoutMs, tls));
+  if (own !== undefined && port !== undefined) {
+    const hosts = [...new Set([own, ...addresses()])].slice(0, 1 + OTHER_ADDRESSES_MAX);
+    return hosts.map((host) =>
+      witnessOf(`${host} ${port}`, () => connect({ host, port }).unref(), timeoutMs, tls),
+    );
+  }
+  if (proxied === undefined) return undefined;
+  // A tunnel has no address, since its proxy chooses one.
+  const { target, proxy } = proxied;
+  const tunnel = () => new ProxyTunnel(target, proxy);
+  return [witnessOf(`${target.host} ${target.port}`, tunnel, timeoutMs, tls)];
 }
 
 function witnessOf(
-  host: string,
-  port: number,
+  address: string,
+  open: () => Witness["carrier"],
   timeoutMs: number,
-  tls?: ConnectionOptions,
+  tls: ConnectionOptions | undefined,
 ): Witness {
-  const address = `${host} ${port}`;
   const shared = witnesses.get(address);
   if (shared?.socket.destroyed === false) return shared;
-  const socket = (tls ? connectTls({ ...tls, host, port }) : connect({ host, port })).unref();
-  const witness: Witness = { socket };
+  const carrier = open();
+  const socket: Duplex = tls ? connectTls({ ...tls, socket: carrier }) : carrier;
+  const witness: Witness = { socket, carrier };
   const close = (): void => void socket.destroy();
   socket.on("error", close).on("end", close);
   // Only an answer shows a worker, since a proxy without one also accepts and ends connections.

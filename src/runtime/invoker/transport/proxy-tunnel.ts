@@ -69,6 +69,11 @@ export class ProxyTunnel extends Duplex {
     carrier.on("close", () => this.destroy());
   }
 
+  /** True until the proxy has accepted; as with sockets. */
+  get connecting(): boolean {
+    return !this.#isOpen;
+  }
+
   /** Sends what was written, then closes; as sockets do. */
   destroySoon(): void {
     this.end(() => this.destroy());

@@ -41,7 +41,7 @@ import {
 import { ReceiveWindow } from "#http2/receive-window";
 import { type ByteSocket, SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
 import { WaitingSenders } from "#http2/waiting-senders";
-import { connectTimeoutError } from "../ping-deadline.ts";
+import { connectTimeoutError, type WitnessRoutes } from "../ping-deadline.ts";
 import type { RequestLimit } from "../request-limit.ts";
 import { TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
@@ -128,7 +128,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     readonly owner: ConnectionOwner;
     readonly transport: TransportOptions;
     readonly openSocket: (hooks: SocketHooks, link: Link) => ByteSocket;
-    readonly addresses: () => readonly string[];
+    readonly routes: WitnessRoutes;
     /** The connection's number, which staggers the keep-alive pings of different connections. */
     readonly serial: number;
     readonly nowMs: () => number;
@@ -154,7 +154,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
       sendPing: (payload) => this.#sendControl(FRAME.PING, 0, payload),
       onIdle: () => this.close(undefined),
       socket: () => this.#socket,
-      addresses: options.addresses,
+      routes: options.routes,
       onTimeout: (error, isBlocked) => this.#onMissedPing(error, isBlocked),
     });
     this.#abandonment = new AbandonmentWatch(options.owner.requestLimit, this.#keepAlive);

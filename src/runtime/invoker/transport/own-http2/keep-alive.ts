@@ -10,7 +10,7 @@
 import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { zeroAsInfinity } from "../or-never.ts";
-import { PingDeadline, type PingDeadlineOptions } from "../ping-deadline.ts";
+import { PingDeadline, type PingDeadlineOptions, type WitnessRoutes } from "../ping-deadline.ts";
 import type { TransportOptions } from "../transport-options.ts";
 
 /**
@@ -83,7 +83,7 @@ export class KeepAlive {
     readonly sendPing: (payload: Uint8Array) => void;
     readonly onIdle: () => void;
     readonly socket: PingDeadlineOptions["socket"];
-    readonly addresses: PingDeadlineOptions["addresses"];
+    readonly routes: WitnessRoutes;
     readonly onTimeout: PingDeadlineOptions["onMissed"];
   }) {
     const { keepAliveIntervalMs, keepAliveTimeoutMs, idleCloseMs } = options.transport;
@@ -100,7 +100,7 @@ export class KeepAlive {
       nowMs: options.nowMs,
       heardAtMs: () => this.heardAtMs,
       socket: options.socket,
-      addresses: options.addresses,
+      ...options.routes,
       onMissed: options.onTimeout,
     });
   }

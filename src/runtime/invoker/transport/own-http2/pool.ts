@@ -428,7 +428,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
       transport: this.#options,
       openSocket: (hooks, link) =>
         openSocket(this.#target, this.#options, hooks, this.#spread.add(link)),
-      addresses: this.#spread.addresses,
+      routes: this.#spread.routes,
       serial: this.#serial,
       nowMs: this.#nowMs,
     });

@@ -12,6 +12,7 @@ import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { WORKER_HEADER } from "#core/service-protocol/index";
 import type { DeploymentTarget } from "../deployment-target.ts";
+import type { WitnessRoutes } from "../ping-deadline.ts";
 import { namesHypercorn } from "../request-limit.ts";
 import type { ResponseHeaders, WorkerStatus } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
@@ -91,6 +92,7 @@ export function chooseConnection<T extends { readonly link: Link; readonly strea
 }
 
 export class ConnectionSpread {
+  readonly routes: WitnessRoutes;
   readonly #options: TransportOptions;
   readonly #addresses: HostAddresses;
   readonly #links = new Set<Link>();
@@ -109,6 +111,8 @@ export class ConnectionSpread {
   constructor(target: DeploymentTarget, options: TransportOptions) {
     this.#options = options;
     this.#addresses = new HostAddresses(target, options);
+    const proxy = options.proxies.proxyFor(target);
+    this.routes = { addresses: this.addresses, proxied: proxy && { target, proxy } };
   }
 
   get connectionsMax(): number {

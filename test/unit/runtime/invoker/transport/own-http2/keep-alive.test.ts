@@ -32,7 +32,7 @@ function start(options: Partial<TransportOptions>, answers = true) {
       }, 10);
     },
     onIdle: () => events.push("idle"),
-    addresses: () => [],
+    routes: { addresses: () => [] },
     socket: () => undefined,
     onTimeout: () => events.push("lost"),
   });
