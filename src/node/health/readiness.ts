@@ -108,8 +108,10 @@ export class Readiness implements Feature {
       this.#caughtUp = (await this.#mustWaitFor(missing)) ? "nobody" : "node";
       const answers = await this.#askNeighbours();
       const nowMs = this.#clock.monotonicMs();
+      // A node that leaves may hold nothing, so it never speaks for one that is away.
+      const mayGiveUp = nowMs >= giveUpAtMs && isActive(this.#cluster.membership.self);
       const isWaiting = (answer?: CaughtUp) =>
-        answer === undefined ? nowMs < giveUpAtMs : answer === "nobody";
+        answer === undefined ? !mayGiveUp : answer === "nobody";
       if (answers.includes("machine") || ![this.#caughtUp, ...answers].some(isWaiting)) {
         this.#caughtUp = "machine";
         return;
@@ -159,11 +161,16 @@ export class Readiness implements Feature {
           () => (isAlive || this.#heard.has(nodeId) ? ("nobody" as const) : undefined),
         ),
     );
-    // Nobody waits for a node that leaves, but it answers probes until then.
+    // Nobody waits for a node that leaves, unless all do. But it answers probes until then.
+    const areAllLeaving = ![membership.self, ...neighbours].some(isActive);
     return (await Promise.all(answers)).filter(
-      (answer, index) => answer === "machine" || neighbours[index]?.workerState === "active",
+      (answer, index) => answer === "machine" || areAllLeaving || isActive(neighbours[index]),
     );
   }
+}
+
+function isActive(node: { readonly workerState: string } | undefined): boolean {
+  return node?.workerState === "active";
 }
 
 function describeMissing({ partitionIds, replacedNodeIds }: MissingVotes): string {

@@ -149,11 +149,34 @@ test.each([
   expect(obstacleAfter("", 0)).toBe(text);
 });
 
+const threadsOf = (...states: string[]) =>
+  states.map((workerState, at) => ({ nodeId: at + 1, machine: "a", workerState }));
+
+test.each([
+  ["active", undefined, false],
+  ["active", "node", true],
+  ["draining", "nobody", false],
+  ["draining", "node", true],
+])(
+  "beside a thread that is %s and says %s, a leaving one is ready: %s",
+  async (state, said, is) => {
+    const nodes = threadsOf("draining", state);
+    const more = {
+      calls: { register() {}, call: async () => (said ? encodeJson(said) : Promise.reject()) },
+      membership: { self: nodes[0], nodes: () => nodes },
+    };
+
+    const obstacleAfter = await start("", [], {}, more, 60_000);
+
+    expect(obstacleAfter("", 0) === undefined).toBe(is);
+  },
+);
+
 test.each([
   [[4], "machine"],
   [[], "nobody"],
 ])("behind in %j, a node is ready beside a leaving thread that says %s", async (ids, answer) => {
-  const nodes = [1, 2].map((nodeId) => ({ nodeId, machine: "a", workerState: "draining" }));
+  const nodes = threadsOf("active", "draining");
   const more = {
     catchUp: async () => ({ partitionIds: ids, replacedNodeIds: ids }),
     calls: { register() {}, call: async () => encodeJson(answer) },
