@@ -65,18 +65,21 @@ export class DiskMeter {
     const median = known[(known.length - 1) >> 1];
     // A disk that takes seconds for a write cannot fill the window, so its time counts instead.
     const isEnough = known.length * Math.max((median ?? 0) / 1_000, 1) >= SECONDS_MIN;
-    const isClear = isEnough && known.length > 1 && this.#isSettled(median as number);
-    this.syncMs = isClear ? Math.round(median as number) : undefined;
+    this.syncMs = isEnough && known.length > 1 ? this.#typicalMs(median as number) : undefined;
     return fastestMs !== undefined;
   }
 
   /**
    * A good median proves nothing beside two much slower seconds in a row. If all disks become slow
-   * together, the node whose median rises first, or falls last, would otherwise be unfit.
+   * together, the node whose median rises first, or falls last, would otherwise be unfit. The
+   * slowest second then counts instead, unless that could make this node unfit.
    */
-  #isSettled(medianMs: number): boolean {
+  #typicalMs(medianMs: number): number | undefined {
     const slowMs = Math.max(SYNC_MS_MIN / 4, 2 * medianMs);
     const areSlow = this.#observedMs.flatMap((ms) => (ms === undefined ? [] : ms >= slowMs));
-    return medianMs >= SYNC_MS_MIN || !areSlow.some((isSlow, at) => isSlow && areSlow[at + 1]);
+    const hasSlowPair = areSlow.some((isSlow, at) => isSlow && areSlow[at + 1]);
+    if (medianMs >= SYNC_MS_MIN || !hasSlowPair) return Math.round(medianMs);
+    const slowestMs = Math.round(Math.max(...this.#observedMs.map((ms) => ms ?? 0)));
+    return slowestMs < SYNC_MS_MIN ? slowestMs : undefined;
   }
 }
