@@ -55,6 +55,7 @@ export class MetricFamily<Metric> extends Described implements CollectableFamily
   readonly #create: () => Metric & MetricSeries;
   readonly #series = new Map<string, BoundSeries<Metric & MetricSeries>>();
   readonly #root: LabelNode<Metric> = { children: new Map(), metric: undefined };
+  #owners: readonly string[] | undefined;
 
   constructor(description: FamilyDescription, create: () => Metric & MetricSeries) {
     super(description);
@@ -82,6 +83,7 @@ export class MetricFamily<Metric> extends Described implements CollectableFamily
    * subscription. A result of `with` that a caller has kept is no longer printed then.
    */
   retain(owners: readonly string[]): void {
+    this.#owners = owners;
     const kept = new Set([...owners, OVERFLOW_LABEL]);
     for (const [key, { labels }] of this.#series) {
       const [owner = ""] = Object.values(labels);
@@ -101,6 +103,8 @@ export class MetricFamily<Metric> extends Described implements CollectableFamily
   }
 
   rotate(): void {
+    // Work that outlasts its owner brings a series back.
+    if (this.#owners !== undefined) this.retain(this.#owners);
     for (const { metric } of this.#series.values()) metric.rotate?.();
   }
 

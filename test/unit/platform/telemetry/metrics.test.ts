@@ -54,6 +54,17 @@ describe("metrics", () => {
     expect(await registry.render(0)).toContain('restate_starts_total{partition="1"} 1');
   });
 
+  test("forget a series that late work has brought back", async () => {
+    const registry = new MetricRegistry({});
+    const family = registry.counter("attempts_total", "Attempts.", ["destination"]);
+    family.retain(["stays"]);
+    for (const name of ["stays", "deleted"]) family.with(name).add();
+
+    await registry.render(30_000);
+
+    expect((await registry.render(30_001)).match(/\{.*/g)).toEqual(['{destination="stays"} 1']);
+  });
+
   test("make room for new owners, and keep the series of those that stay", async () => {
     const registry = new MetricRegistry({});
     const family = registry.counter("records_total", "Records.", ["subscription", "stream"]);
