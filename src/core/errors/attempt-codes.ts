@@ -68,7 +68,7 @@ export const ATTEMPT_CODES = {
   },
   RT0018: {
     meaning: "The handler calls a handler that does not exist",
-    advice: "Register the deployment that has it, or correct the name",
+    advice: "Add it to the service's newest deployment, or correct the name",
   },
   RT0019: {
     meaning: "The deployment refused a request because it is too large",
