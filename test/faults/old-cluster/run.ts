@@ -34,7 +34,7 @@ Options:
   --rest-seconds N  of the step "rest" (default: 900)
   --calls N         measured calls to each cluster in the step "calls" (default: 30000)
   --soak-minutes N  of the soak (default: 60)
-  --rate N          operations per second in the soak (default: 30)
+  --rate N          operations per second in the soak (default: 60)
   --samples FILE    append the soak's samples to this file, as lines of JSON
   --help            print this text
 
@@ -48,7 +48,7 @@ async function main(): Promise<number> {
     "rest-seconds": { type: "string", default: "900" },
     calls: { type: "string", default: "30000" },
     "soak-minutes": { type: "string", default: "60" },
-    rate: { type: "string", default: "30" },
+    rate: { type: "string", default: "60" },
     samples: { type: "string" },
   });
   const only = values.only
