@@ -278,7 +278,8 @@ test.for([
       timeoutMs: TIMEOUT_MS,
       nowMs: () => performance.now(),
       socket: () => socket,
-      addresses: () => ["127.0.0.2"],
+      // The last address refuses connections.
+      addresses: () => ["127.0.0.2", "127.0.0.3"],
       onMissed: (_, isBlocked) => verdict.resolve(isBlocked),
     });
     context.onTestFinished(() => {
