@@ -43,6 +43,7 @@ test("events close although their service has failed to load", async () => {
     world: { clock: { nowMs: () => 0 } },
     logger,
     cluster: { metadata: { watch }, membership: { watch } },
+    metrics: { events: {}, limits: { refusals: { retain: () => undefined } } },
     conditions: { replace: () => undefined },
     registry: {
       view: () => ({
