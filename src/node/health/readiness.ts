@@ -108,8 +108,8 @@ export class Readiness implements Feature {
       this.#caughtUp = (await this.#mustWaitFor(missing)) ? "nobody" : "node";
       const answers = await this.#askNeighbours();
       const nowMs = this.#clock.monotonicMs();
-      // A node that leaves may hold nothing, so it never speaks for one that is away.
-      const mayGiveUp = nowMs >= giveUpAtMs && isActive(this.#cluster.membership.self);
+      const { self } = this.#cluster.membership;
+      const mayGiveUp = nowMs >= giveUpAtMs && countsForMachine(this.#cluster, self);
       const isWaiting = (answer?: CaughtUp) =>
         answer === undefined ? !mayGiveUp : answer === "nobody";
       if (answers.includes("machine") || ![this.#caughtUp, ...answers].some(isWaiting)) {
@@ -141,13 +141,8 @@ export class Readiness implements Feature {
 
   /** Returns the answers of this machine's other nodes, with `undefined` for one that is away. */
   async #askNeighbours(): Promise<readonly (CaughtUp | undefined)[]> {
-    const { membership, calls } = this.#cluster;
-    const { machine, nodeId: own } = membership.self;
-    if (machine === undefined) return [];
-    const neighbours = membership
-      .nodes()
-      .filter((node) => node.machine === machine && node.nodeId !== own)
-      .filter(({ storageState }) => storageState !== "gone");
+    const { calls } = this.#cluster;
+    const neighbours = listNeighbours(this.#cluster);
     const answers = neighbours.map(({ nodeId, isAlive }) =>
       calls
         .call({ nodeId, service: CAUGHT_UP_SERVICE }, encodeJson({}), {
@@ -161,16 +156,29 @@ export class Readiness implements Feature {
           () => (isAlive || this.#heard.has(nodeId) ? ("nobody" as const) : undefined),
         ),
     );
-    // Nobody waits for a node that leaves, unless all do. But it answers probes until then.
-    const areAllLeaving = ![membership.self, ...neighbours].some(isActive);
+    // A node that does not count still answers probes, so the others follow it once it is ready.
     return (await Promise.all(answers)).filter(
-      (answer, index) => answer === "machine" || areAllLeaving || isActive(neighbours[index]),
+      (answer, index) => answer === "machine" || countsForMachine(this.#cluster, neighbours[index]),
     );
   }
 }
 
-function isActive(node: { readonly workerState: string } | undefined): boolean {
-  return node?.workerState === "active";
+function listNeighbours({ membership }: Cluster) {
+  const { machine, nodeId: own } = membership.self;
+  if (machine === undefined) return [];
+  return membership
+    .nodes()
+    .filter((node) => node.machine === machine && node.nodeId !== own)
+    .filter(({ storageState }) => storageState !== "gone");
+}
+
+/**
+ * A node that leaves may hold nothing. So nobody waits for it, and it does not speak for one that
+ * is away, unless all nodes of its machine leave.
+ */
+function countsForMachine(cluster: Cluster, node?: { readonly workerState: string }): boolean {
+  const isActive = (each: typeof node) => each?.workerState === "active";
+  return isActive(node) || ![cluster.membership.self, ...listNeighbours(cluster)].some(isActive);
 }
 
 function describeMissing({ partitionIds, replacedNodeIds }: MissingVotes): string {

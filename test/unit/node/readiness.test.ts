@@ -157,6 +157,7 @@ test.each([
   ["active", "node", true],
   ["draining", "nobody", false],
   ["draining", "node", true],
+  ["draining", undefined, true],
 ])(
   "beside a thread that is %s and says %s, a leaving one is ready: %s",
   async (state, said, is) => {
