@@ -37,7 +37,9 @@ export const ATTEMPT_CODES = {
   },
   RT0011: {
     meaning: "No deployment has the handler, or the one where the invocation began is gone",
-    advice: "Register a deployment that has it, or resume the invocation on another one",
+    advice:
+      "Register a deployment that has it, or resume the invocation on another one. For an " +
+      "outgoing event, create its destination again",
   },
   RT0012: {
     meaning: "The deployment broke the service protocol",

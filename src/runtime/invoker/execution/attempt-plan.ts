@@ -5,6 +5,7 @@ import {
   COMMAND_TYPES,
   INVOCATION_ID_BYTES,
   type InvocationId,
+  isEventService,
   isNotificationType,
   NOTIFICATION_TYPES,
   randomSeedOf,
@@ -118,6 +119,12 @@ function describeMissing(
   { pinnedDeploymentId: id, target }: AttemptInput,
   schema: SchemaView,
 ): string {
+  if (isEventService(target.service)) {
+    return (
+      `the destination of events behind ${target.service} does not exist; ` +
+      "create it again, or kill the invocation"
+    );
+  }
   const name = `${target.service}/${target.handler}`;
   if (id === undefined) {
     return `no deployment was found for the handler ${name}; register one that has it`;

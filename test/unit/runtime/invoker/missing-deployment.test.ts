@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { eventServiceOf } from "#core/model/index";
 import { DEPLOYMENT, FakeNode, SERVICE } from "./fake-node.ts";
 import { failureOf } from "./observations.ts";
 
@@ -15,6 +16,13 @@ test("a pinned deployment without the handler is named, and how to go on", () =>
   expect(message).toContain("the handler Svc/missing");
   expect(message).toContain("Register one that has it there, with force, or resume");
   expect(node.streams).toEqual([]);
+});
+
+test("an event whose destination was deleted is not told to register a deployment", () => {
+  const node = new FakeNode();
+  node.invoke({ ...MISSING, service: eventServiceOf("billing") });
+
+  expect(failureOf(node).message).toMatch(/destination.*billing does not exist; create it again/);
 });
 
 test("an accepted call goes to a deployment that new ones do not find", () => {
