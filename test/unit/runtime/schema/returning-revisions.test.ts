@@ -83,6 +83,18 @@ test("calls that finish on a removed deployment keep its rule about scopes", asy
   expect(document.removed[0]?.services[0]?.metadata).not.toHaveProperty("team");
 });
 
+test("an accepted call finds the newest deployment that still has its handler", async () => {
+  const find = (name: string) =>
+    registry.view().forAcceptedCalls.resolveHandler("Chat", name)?.deploymentId;
+  const [first, second] = [await register("one"), await register("two")];
+  await register("three", { handlers: [{ name: "ask", type: "exclusive", options: {} }] });
+  expect(["say", "shout", "say"].map(find)).toEqual([second, undefined, second]);
+
+  await registry.deleteDeployment(second);
+
+  expect(find("say")).toBe(first);
+});
+
 test("the time that a rollback has kept ends with a deployment that asks for more", async () => {
   await register("one", after("1d"));
   await registry.deleteDeployment(await register("two", after("30d")));

@@ -112,7 +112,7 @@ export class ConnectionSpread {
     this.#options = options;
     this.#addresses = new HostAddresses(target, options);
     const proxy = options.proxies.proxyFor(target);
-    this.routes = { addresses: this.addresses, proxied: proxy && { target, proxy } };
+    this.routes = { addresses: this.#listUsable, proxied: proxy && { target, proxy } };
   }
 
   get connectionsMax(): number {
@@ -235,7 +235,7 @@ export class ConnectionSpread {
   }
 
   /** Returns the usable addresses. A later call also has the workers that were added since. */
-  readonly addresses = (): readonly string[] => {
+  readonly #listUsable = (): readonly string[] => {
     this.#addresses.refresh(performance.now());
     return this.#addresses.usable(performance.now());
   };

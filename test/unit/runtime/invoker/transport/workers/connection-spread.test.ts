@@ -357,5 +357,5 @@ test("leaving an address retires its ready connections, and new ones avoid it", 
 
   spread.leave(missed);
 
-  expect([states(), spread.addresses()]).toEqual([["retired", "retired", "ready"], [B]]);
+  expect([states(), spread.routes.addresses()]).toEqual([["retired", "retired", "ready"], [B]]);
 });
