@@ -3,8 +3,10 @@
  * retained, so a retry that may come after the retention joins its call, but never starts it.
  */
 import type { InvocationId } from "#core/model/index";
+import { isKeyOfOtherOwner } from "#core/model/security/tenant-of-call";
 import type { CallCommand, CallContent, CallReply } from "#runtime/submit/enter-call";
 import { findHeader } from "#runtime/submit/header-fields";
+import { readIdStatus } from "#runtime/submit/id-status";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "./http/environment.ts";
@@ -27,15 +29,21 @@ export function isLateRetry(ageMs: number | undefined, { request }: CallCommand)
   return ageMs !== undefined && ageMs + ARRIVAL_MS_MAX > request.retention.completionMs;
 }
 
-/** @throws IngressError `RETRY_TOO_LATE` if the call is unknown */
+/** @throws IngressError `RETRY_TOO_LATE` if the call is unknown, or another owner has its key */
 export async function joinEarlierTry(
-  { request: { id: invocationId }, mode }: CallCommand,
+  { request, mode }: CallCommand,
   environment: RouteEnvironment,
   caller: CallContent["caller"],
 ): Promise<CallReply> {
-  if (mode === "send") {
-    if ((await readInvocationProgress(environment, invocationId)) === undefined)
-      throw tooLate(invocationId);
+  const invocationId = request.id;
+  const { isTaken, owner } = await readIdStatus(environment.leaders, invocationId).catch(
+    (error: unknown) => rethrowAsIngressError(error, "read"),
+  );
+  const isForeign = owner !== undefined && isKeyOfOtherOwner(request, owner);
+  if (mode === "send" || isForeign) {
+    // Unlike the first query, this one enforces the token's restrictions.
+    await readInvocationProgress(environment, invocationId);
+    if (!isTaken || isForeign) throw tooLate(invocationId);
     const status = "previously-accepted";
     return { kind: "submitted", invocationId, executionTimeMs: undefined, status };
   }

@@ -12,7 +12,7 @@ import {
   WORKFLOW_ALREADY_INVOKED,
 } from "#core/model/index";
 import { isKeyOfOtherOwner } from "#core/model/security/tenant-of-call";
-import { purgeResult, wasRefused } from "./completion.ts";
+import { leavesKeyFree, purgeResult, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { admitOrJoinGroup } from "./groups/member.ts";
 import { skipDuplicateRecord } from "./groups/record-order.ts";
@@ -59,7 +59,7 @@ export function acceptRequest(
   // A retry of a refused request normally gets the stored refusal. An ingested record is admitted
   // anew instead, since its sender would take the "duplicate" reply for an acknowledgement.
   const isNewTry = !isOwn || request.flow?.refusable !== undefined;
-  if (existing?.kind === "completed" && wasRefused(existing) && isNewTry) {
+  if (existing?.kind === "completed" && leavesKeyFree(request.id, existing) && isNewTry) {
     // A refused call does not use up its idempotency key or workflow key, so remove it and accept
     // the new request.
     purgeResult(turn, request.id, existing);

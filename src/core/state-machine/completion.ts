@@ -167,6 +167,15 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
   return metadata.flow?.group?.isRefused ?? byLimit;
 }
 
+/**
+ * Returns whether a request with the key of an ended call is a new try. That holds after a refusal,
+ * unless an operator has run the call again: its work may then be done, by that run or before it.
+ */
+export function leavesKeyFree(id: InvocationId, status: CompletedStatus): boolean {
+  const { restartedFrom, supersededBy } = status.metadata;
+  return wasRefused(status) && restartedFrom !== id && supersededBy === undefined;
+}
+
 function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocation = ending): void {
   const { id, status, result, wasCancelled, isRefused } = ending;
   const { metadata, sinks } = status;

@@ -56,7 +56,7 @@ export type {
   Timer,
   WorkflowInstance,
 } from "./command.ts";
-export { wasRefused } from "./completion.ts";
+export { leavesKeyFree } from "./completion.ts";
 export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";

@@ -8,7 +8,7 @@ import { rulesCodec } from "#core/records/row-codec";
 import { eventRulesOf, type PartitionRule } from "#core/state-machine/index";
 import type { Inspector } from "#runtime/partition/index";
 import { RuleRegistry } from "#runtime/schema/index";
-import { RECORD_GATE_INSPECTORS } from "#runtime/submit/record-gate";
+import { ID_STATUS_INSPECTORS } from "#runtime/submit/id-status";
 import type { NodeParts } from "../feature.ts";
 
 /** The name of the query for the event rules that a partition applies. */
@@ -29,7 +29,7 @@ export async function openRules(parts: NodeParts) {
     format: () => cluster.format,
   });
   const inspectors: Record<string, Inspector> = {
-    ...RECORD_GATE_INSPECTORS,
+    ...ID_STATUS_INSPECTORS,
     [EVENT_RULES_INSPECTOR]: ({ read }) => read((state) => eventRulesOf(state.rules())),
     [LIMITS_INSPECTOR]: ({ read }) => read((state) => digestOf(state.rules())),
   };

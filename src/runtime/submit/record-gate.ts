@@ -14,11 +14,10 @@ import {
   describeBusySingleton,
   findExcessiveCost,
   type PartitionRule,
-  wasRefused,
   withGroupFields,
 } from "#core/state-machine/index";
-import type { Inspector, InspectorClient } from "#runtime/partition/index";
-import { queryInspector } from "#runtime/partition/inspection/inspectors";
+import type { InspectorClient } from "#runtime/partition/index";
+import { readIdStatus } from "./id-status.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { RecentRecords } from "./recent-records.ts";
 
@@ -26,33 +25,6 @@ import { RecentRecords } from "./recent-records.ts";
 export interface RecordGatePartitions extends Pick<InspectorClient, "inspect" | "partitionOf"> {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 }
-
-/**
- * A partition leader's response to a query about whether an invocation id or call group id is in
- * use.
- */
-interface IdStatus {
-  /** Whether an invocation has this id, which makes a record with the same id a duplicate. */
-  readonly isTaken: boolean;
-  /**
-   * The unfinished invocation that has the queried id, or that runs for the queried call group.
-   * Undefined if there is none.
-   */
-  readonly unfinishedId?: InvocationId | undefined;
-}
-
-const INSPECTOR = "records.id-status";
-
-export const RECORD_GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
-  [INSPECTOR]: async ({ readStored }, request) =>
-    readStored((state): IdStatus => {
-      const id = request as InvocationId;
-      const status = state.invocations.get(id);
-      if (status?.kind === "completed") return { isTaken: !wasRefused(status) };
-      if (status !== undefined) return { isTaken: true, unfinishedId: id };
-      return { isTaken: false, unfinishedId: state.groups.get(id)?.runner?.id };
-    }),
-};
 
 /**
  * Checks ingested records, such as Kafka messages, before they become durable.
@@ -107,7 +79,9 @@ export class RecordGate {
    */
   async findRefusal(request: InvocationRequest): Promise<IngressError | undefined> {
     const refusal = this.#findExcess(request) ?? (await this.#findBusySingleton(request));
-    return refusal && !(await this.#statusOf(request.id)).isTaken ? refusal : undefined;
+    return refusal && !(await readIdStatus(this.#partitions, request.id)).isTaken
+      ? refusal
+      : undefined;
   }
 
   /**
@@ -157,17 +131,12 @@ export class RecordGate {
     // Also check the last admitted record: it may be durable, but not have reached its singleton
     // group yet.
     for (const id of [this.#recent.get(groupId)?.id, groupId]) {
-      const unfinishedId = id && (await this.#statusOf(id)).unfinishedId;
+      const unfinishedId = id && (await readIdStatus(this.#partitions, id)).unfinishedId;
       if (!unfinishedId) continue;
       const shownId = request.flow?.tenant === undefined ? unfinishedId : undefined;
       return new IngressError("INVOCATION_CONFLICT", describeBusySingleton(shownId));
     }
     return undefined;
-  }
-
-  async #statusOf(id: InvocationId): Promise<IdStatus> {
-    const partitionId = this.#partitions.partitionOf(id);
-    return await queryInspector(this.#partitions, { partitionId, name: INSPECTOR, request: id });
   }
 
   /**

@@ -46,6 +46,7 @@ const report = restate.workflow({
   },
 });
 
+const OWN = { service: "Model", method: "own", parameter: new Uint8Array(0) };
 const model = restate.service({
   name: "Model",
   handlers: {
@@ -54,6 +55,8 @@ const model = restate.service({
       async (_: restate.Context, { name }: Input) => name,
     ),
     hold,
+    forward: async (context: restate.Context, idempotencyKey: string) =>
+      void (await context.genericCall({ ...OWN, idempotencyKey })),
     slow: restate.handlers.handler({ metadata: { "stet.limit": "slow" } }, hold),
     draw: restate.handlers.handler({ metadata: { "stet.limit": "gpu/{scope}" } }, async () => 1),
     chat: restate.handlers.handler(
@@ -516,4 +519,19 @@ test("a new rule names all that it overrides, or starts as a copy", async () => 
     "replaces the limit in the service's metadata, and does not inherit: concurrency 3",
   );
   expect((await stet("rules set a/b/c --copy")).exitCode).toBe(2);
+});
+
+test.each(["call", "send"])("a late retry of a %s joins only its owner's call", async (verb) => {
+  const ask = async (who: Who, at: string, age: string) => {
+    const keyed = { "idempotency-key": verb, "stet-retry-age": age };
+    const headers = { ...cluster.as(tokens.get(who)), ...keyed };
+    return (await cluster.call(`/restate${at}/${verb}/Model/own`, 1, headers)).status;
+  };
+  expect((await call("acme", "/restate/scope/acme/call/Model/forward", verb)).status).toBe(200);
+  const status = await ask("acme", "/scope/acme", "0");
+
+  expect(await ask("root", "", "90000000")).toBe(412);
+  expect(await ask("openai", "", "90000000")).toBe(403);
+  for (const who of ["acme", "root"] as const)
+    expect(await ask(who, "/scope/acme", "90000000")).toBe(status);
 });

@@ -109,8 +109,8 @@ export interface RouteEnvironment {
   readonly catchUp?: (() => Promise<boolean>) | undefined;
   readonly partitions: PartitionClient;
   /**
-   * The client with which `RecordGate` queries partition leaders to validate ingested records
-   * before they are stored. It is not restricted by the request's token.
+   * The client that queries partition leaders to validate ingested records and late retries. It is
+   * not restricted by the request's token.
    */
   readonly leaders: RecordGatePartitions;
   readonly knownLeaders?: KnownLeaders | undefined;

@@ -11,7 +11,9 @@ import {
 } from "./tenant.ts";
 
 /** The fields of a request or an invocation that say whose it is. */
-type OwnedCall = Pick<InvocationMetadata, "target" | "invokedBy" | "flow">;
+export interface OwnedCall extends Pick<InvocationMetadata, "target" | "invokedBy"> {
+  readonly flow?: Pick<CallFlow, "tenant" | "isShared"> | undefined;
+}
 
 export const KEY_TAKEN_MESSAGE =
   "the idempotency key belongs to a call of another tenant or user, or of the backend. Put the " +

@@ -13,6 +13,7 @@ const askedIn = perRun(() => new Map<string, Set<string>>());
 export function prepareReruns(plan: Plan): void {
   plan.addHandler("Approvals", "run", {}, { ty: "WORKFLOW" });
   plan.addHandler("Approvers", "ask");
+  plan.addHandler("Approvers", "askAlone", { "stet.singleton": "refuse" });
   plan.addHandler("Approvers", "answer");
 }
 
@@ -30,6 +31,7 @@ export function rerunHandlers(run: Run): Record<string, Handler> {
   return {
     "Approvals/run": ask,
     "Approvers/ask": ask,
+    "Approvers/askAlone": ask,
     "Approvers/answer": (attempt, input) =>
       attempt.resolveAwakeable(...(input as [id: string, value: string])),
   };
@@ -40,7 +42,34 @@ export function playReruns(run: Run): Promise<void> {
   return playScenes(run, [
     rerunTwice(run, "flow", workflow),
     rerunTwice(run, "keyed", () => post(run, "send/Approvers/ask", "keyed")),
+    refuseRerun(run),
   ]);
+}
+
+/** A busy singleton refuses the rerun of a call. Its steps have run, so its key stays in use. */
+async function refuseRerun(run: Run): Promise<void> {
+  const send = async (name: string) =>
+    JSON.parse((await post(run, "send/Approvers/askAlone", name)).text).invocationId as string;
+  const start = async (name: string) => {
+    const asked = new Set<string>();
+    askedIn(run).set(name, asked);
+    const id = await send(name);
+    await waitFor(run, () => asked.size === 1, `${name} runs`);
+    return { id, asked };
+  };
+  const kill = async ({ id }: { id: string }) => {
+    await run.administer(`PATCH /invocations/${id}/kill`);
+    await run.pause(1_000);
+  };
+  const first = await start("first");
+  await kill(first);
+  const busy = await start("busy");
+  await run.administer(`POST /stet/invocations/${first.id}/rerun`, { keep_key: true });
+  await run.ask("ingress", `GET /restate/attach/${first.id}`);
+  await kill(busy);
+  await send("first");
+  await run.pause(1_000);
+  expectEqual("The runs of a call whose rerun was refused", first.asked.size, 1);
 }
 
 async function rerunTwice(run: Run, name: string, send: () => Promise<{ text: string }>) {

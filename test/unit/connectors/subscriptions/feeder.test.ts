@@ -25,7 +25,7 @@ import type {
 } from "#runtime/partition/index";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
 import { SchemaSnapshot } from "#runtime/schema/schema-snapshot";
-import { RECORD_GATE_INSPECTORS } from "#runtime/submit/record-gate";
+import { ID_STATUS_INSPECTORS } from "#runtime/submit/id-status";
 import { NO_LEADERS } from "../../api/ingress/support.ts";
 import { GroupCluster } from "../../core/state-machine/group-cluster.ts";
 
@@ -120,7 +120,7 @@ test("a record that has become a call is no poison when its singleton is busy wi
   };
   const inspected = { readStored: partition.store.readStored.bind(partition.store) };
   const inspect = async ({ name, request }: InspectionRequest) =>
-    encodeJson(await RECORD_GATE_INSPECTORS[name]?.(inspected as InspectedPartition, request));
+    encodeJson(await ID_STATUS_INSPECTORS[name]?.(inspected as InspectedPartition, request));
   const feeder = feederOf(request, { leaders: { ...NO_LEADERS, inspect } }, view);
   const [first, second] = [records.slice(0, 1), records.slice(0, 2)];
 

@@ -1,6 +1,7 @@
 // A completed invocation again, under a new id or its own.
 import { describe, expect, test } from "vitest";
 import { invocationIdToBytes, randomSeedOf } from "#core/model/index";
+import { limitRule } from "#fixtures/limit-partitions";
 import { CRAMPED, repliesOf, TestPartition } from "#fixtures/partition";
 import {
   command,
@@ -12,6 +13,7 @@ import {
   objectTarget,
   output,
   PIN,
+  request,
   run,
   runResult,
   target,
@@ -326,6 +328,27 @@ describe("restart as new", () => {
 
     expect(() => requireFormatForRequest(request, 7)).toThrow("finish-upgrade");
     expect(() => requireFormatForRequest(request, 8)).not.toThrow();
+  });
+
+  test.each([
+    ["its own", id],
+    ["a new", fresh],
+  ])("under %s id uses up the key, also if a limit refuses it", async (_, newInvocationId) => {
+    const partition = await TestPartition.open(undefined, undefined, () => true);
+    const closed = limitRule("model", { concurrency: 0, maxWaiting: 0 });
+    await partition.apply({ kind: "update-rules", rules: [closed] });
+    const asked = request(id, { idempotencyKey: "key", flow: { limit: "model", cost: [] } });
+    const message = { kind: "invoke", request: asked, sink: undefined } as const;
+    const send = (sequence: number) =>
+      partition.apply({ kind: "deliver", producer: 40, items: [{ sequence, message }] });
+    await send(1);
+    const effects = await partition.apply({ ...restart, newInvocationId, from: 0, once: false });
+    expect(repliesOf(effects)).toEqual([{ kind: "restarted", newInvocationId }]);
+    await partition.apply({ kind: "update-rules", rules: [] });
+
+    await send(2);
+
+    expect(await partition.status(id)).toBe("completed");
   });
 
   test("without a journal is refused", async () => {
