@@ -49,6 +49,11 @@ const KINDS: Readonly<Record<number, StetErrorKind>> = {
   404: "not-found",
 };
 
+/** A handler's error code becomes the status, also if that says success, or allows no body. */
+export function isFailedCall({ headers }: Response): boolean {
+  return headers.get("x-restate-error-source") === "invocation";
+}
+
 /** Converts a response with an error status. It never quotes a proxy, which may echo a token. */
 export async function errorOf(response: Response): Promise<StetError> {
   const { status, headers } = response;
@@ -60,7 +65,8 @@ export async function errorOf(response: Response): Promise<StetError> {
   const mayPass = status >= 500 || status === 408 || (status === 429 && budget === undefined);
   const kind = mayPass ? "unreachable" : (KINDS[status] ?? "refused");
   const details = { status, budget, retryAfterMs };
-  return new StetError(body.source === "invocation" ? "failed" : kind, message, details);
+  const hasFailed = body.source === "invocation" || isFailedCall(response);
+  return new StetError(hasFailed ? "failed" : kind, message, details);
 }
 
 export const SIZE_ADVICE = "Send less, or store large data elsewhere and send its address";

@@ -1,6 +1,6 @@
 /** Sends a request that is safe to repeat, until a node answers it. */
 import { warn } from "#libraries/client/options";
-import { asStetError, errorOf, SIZE_ADVICE, StetError } from "./errors.ts";
+import { asStetError, errorOf, isFailedCall, SIZE_ADVICE, StetError } from "./errors.ts";
 import type { RetryAge } from "./retry-age.ts";
 import { RENEWALS_MAX, TokenCache } from "./tokens.ts";
 import { backOff, Watchdog } from "./waits.ts";
@@ -116,7 +116,7 @@ function onlyUnreachable(error: unknown): StetError {
 
 async function fetchText(url: string, init: RequestInit): Promise<string | StetError> {
   const response = await fetch(url, init);
-  return response.ok ? await response.text() : await errorOf(response);
+  return response.ok && !isFailedCall(response) ? await response.text() : await errorOf(response);
 }
 
 /**

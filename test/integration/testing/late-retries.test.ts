@@ -26,10 +26,23 @@ const order = restate.workflow({
   handlers: { run: pay },
   options: { workflowRetention: 0 },
 });
+const busy = restate.service({
+  name: "Busy",
+  metadata: { "stet.singleton": "refuse" },
+  handlers: { pay: async (context: restate.Context) => await context.awakeable().promise },
+});
+const declining = restate.service({
+  name: "Declining",
+  handlers: {
+    pay: (_: unknown, errorCode: number) =>
+      Promise.reject(new restate.TerminalError("declined", { errorCode })),
+  },
+});
 let server: TestServer;
 
 beforeAll(async () => {
-  server = await TestServer.start({ services: [unkept, kept, order], logger: () => undefined });
+  const services = [unkept, kept, order, busy, declining];
+  server = await TestServer.start({ services, logger: () => undefined });
 });
 afterAll(() => server.stop());
 afterEach(() => void vi.unstubAllGlobals());
@@ -43,8 +56,8 @@ function clientThatLosesAnAnswer() {
   return connect({ url: server.baseUrl() });
 }
 
-function post(verb: string, name: string, age: string) {
-  return fetch(`${server.baseUrl()}/restate/${verb}/Kept/pay`, {
+function post(verb: string, name: string, age: string, service = "Kept") {
+  return fetch(`${server.baseUrl()}/restate/${verb}/${service}/pay`, {
     method: "POST",
     headers: { "content-type": "application/json", "idempotency-key": name, "stet-retry-age": age },
     body: JSON.stringify(name),
@@ -83,6 +96,24 @@ test("a late retry gets a result that is still there", async () => {
 
   expect([await retry.json(), countOf("there")]).toEqual(["there", 1]);
 });
+
+test("a late retry of a refused send does not count as accepted", async () => {
+  const first = await (await post("send", "first", "0", "Busy")).json();
+  const stage = () => fetch(`${server.baseUrl()}/restate/invocation/${first.invocationId}/status`);
+  await expect.poll(async () => (await stage()).json()).toMatchObject({ stage: "started" });
+  expect((await post("call", "refused", "0", "Busy")).status).toBe(409);
+
+  expect((await post("send", "refused", "90000000", "Busy")).status).toBe(412);
+});
+
+test.each([200, 204, 304])(
+  "a failure with the code %i reaches the client as one",
+  async (status) => {
+    const { call } = clientThatLosesAnAnswer().service<typeof declining>("Declining");
+
+    await expect(call.pay(status)).rejects.toMatchObject({ kind: "failed", status });
+  },
+);
 
 test.each([
   ["call", "86365000", 200],

@@ -55,6 +55,17 @@ class StetError(Exception):
         return f"{text}. {_EXPIRY}" if text == "404: invocation not found" else text
 
 
+def error_of(response: httpx2.Response) -> StetError | None:
+    """A handler's error code becomes the status, also if that says success, or allows no body."""
+    has_failed = response.headers.get("x-restate-error-source") == "invocation"
+    if response.is_success and not has_failed:
+        return None
+    error = StetError(response.status_code, response.content)
+    if has_failed:
+        error.kind = "failed"
+    return error
+
+
 def _describe_text(status: int, body: bytes) -> str:
     """It never quotes a proxy, which may echo a token."""
     if status in _KINDS:

@@ -18,6 +18,7 @@ from ._client_requests import (
     SIZE_ADVICE,
     Request,
     StetError,
+    error_of,
     exchange,
     exchange_blocking,
 )
@@ -102,9 +103,9 @@ class Session:
                     continue
                 error = _error(0, f"Stet cannot be reached at {self._url}: {cause}")
             else:
-                if response.is_success:
+                if (refusal := error_of(response)) is None:
                     return response.content
-                error = StetError(response.status_code, response.content)
+                error = refusal
                 age.may_be_accepted |= error.status != 429
                 pause += min(_number_in(response, "retry-after"), 60)
             outage_end = min(outage_end, time.monotonic() + _OUTAGE_SECONDS_MAX)

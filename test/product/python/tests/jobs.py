@@ -21,6 +21,8 @@ async def _work(ctx: stet.Context, text: str) -> Done:
     await ctx.run_typed("count", lambda: runs.append(text))
     if text == "wait":
         await ctx.awakeable(type_hint=str)[1]
+    if text.startswith("fail with "):
+        raise stet.TerminalError("declined", int(text[-3:]))
     return Done(text)
 
 

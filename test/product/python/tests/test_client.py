@@ -78,6 +78,12 @@ def test_calls_delays_attaches_and_cancels(stet_server: Server, handler: Handler
     asyncio.run(use(client.tenant("acme")))
 
 
+@pytest.mark.parametrize("code", [200, 204, 304])
+def test_a_failure_with_any_code_is_an_error(stet_server: Server, code: int) -> None:
+    error = error_of(lambda: blocking.call(deliver, f"fail with {code}"))
+    assert (error.kind, error.status) == ("failed", code)
+
+
 def test_a_tenant_reaches_only_its_own_calls(stet_server: Server) -> None:
     acme, globex = blocking.tenant("acme"), blocking.tenant("globex")
     sent = acme.send(fulfil, "wait", key="7")

@@ -2,7 +2,7 @@
 
 import httpx2
 
-from .._client_requests import Request, StetError, exchange_blocking
+from .._client_requests import Request, error_of, exchange_blocking
 
 #: No request of a test waits for longer, so that a handler that hangs fails its test.
 TIMEOUT_SECONDS = 60.0
@@ -20,6 +20,6 @@ def request(
     except TimeoutError:
         hint = "Does the handler keep failing, or wait for time to pass?"
         raise TimeoutError(f"{method} {url} has got no answer in time. {hint}") from None
-    if response.is_success:
-        return response
-    raise StetError(response.status_code, response.content)
+    if error := error_of(response):
+        raise error
+    return response
