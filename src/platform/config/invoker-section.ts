@@ -13,7 +13,8 @@ export const invokerSection = z
       .default("own")
       .describe(
         "Which HTTP/2 client calls deployments: own is that of Stet, and faster; node is that " +
-          "of Node. Try node if a proxy or deployment has problems with own.",
+          "of Node. Try node if a proxy or deployment has problems with own. It cannot ping a " +
+          "worker that shuts down, so only the attempt's timeouts notice if it is lost then.",
       ),
     "inactivity-timeout": duration()
       .default(60_000)

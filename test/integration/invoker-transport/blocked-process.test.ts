@@ -249,6 +249,7 @@ test.concurrent.for(["own", "node"] as const)(
     await sleep(BLOCK_MS);
 
     context.expect(await call()).toBe(204);
+    await context.expect.poll(() => transport.stats().connections).toBe(0);
   },
 );
 

@@ -5,6 +5,7 @@ import { askedFor, type HttpProxy, startHttpProxy } from "#fixtures/http-proxy";
 import { ProxyRules } from "#platform/outbound/index";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
+import { isForwardingProxy } from "#runtime/invoker/transport/proxy-tunnel";
 import type { Transport } from "#runtime/invoker/transport/transport";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type Peer, startHttp1, startHttp2 } from "./peers.ts";
@@ -96,6 +97,25 @@ test("a proxy that allows no tunnels is spoken to as if it were the deployment",
 
   expect(Buffer.from(body).toString()).toBe("passed on");
   expect(authorities).toEqual(["service.invalid:9080"]);
+});
+
+test.each([
+  [403, true, false],
+  [429, false, false],
+  [403, false, true],
+])("after a %i, with a tunnel open: %s, a proxy counts as forwarding: %s", async (...row) => {
+  const [status, isOpen, forwards] = row;
+  peer = await startHttp2((stream) => stream.respond({ ":status": 204 }));
+  const portOf = (target: string) => (target.startsWith("service") ? peer.port : undefined);
+  proxy = await startHttpProxy(portOf, undefined, status);
+  await call("http://service.invalid:9080", proxy.url, "h2", "own");
+  const first = transport;
+  if (!isOpen) await first.close();
+
+  await expect(call("http://denied.invalid:9080", proxy.url, "h2", "own")).rejects.toThrow();
+
+  expect(isForwardingProxy(new URL(proxy.url))).toBe(forwards);
+  await first.close();
 });
 
 test("a refusal of the proxy says who refused what", async () => {

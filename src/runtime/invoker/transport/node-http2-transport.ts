@@ -36,6 +36,7 @@ import type { Worker } from "./workers/worker.ts";
 
 /** After a failure to add a connection, no other is opened for this long. */
 const RECONNECT_PAUSE_MS = 1_000;
+const LINGER_MS = 1_000;
 
 interface Session {
   readonly client: ClientHttp2Session;
@@ -245,6 +246,10 @@ export class NodeHttp2Transport implements Transport {
     const timer = systemScheduler.after(options.connectTimeoutMs, () => {
       session.connectError = connectTimeoutError(client.socket, options.connectTimeoutMs);
       client.destroy();
+    });
+    client.once("connect", (_, socket) => {
+      // After its own end, Node waits for the peer's, which a lost machine never sends.
+      socket.once("finish", () => backgroundScheduler.after(LINGER_MS, () => socket.destroy()));
     });
     client.once("remoteSettings", () => {
       timer.cancel();

@@ -25,6 +25,13 @@ const DEFAULT_PORTS: ReadonlyMap<string, number> = new Map([
 const refusedAtMs = new Map<string, number>();
 /** Time for which a refusal is remembered, since the proxy's configuration may change. */
 const REFUSAL_MS = 5 * 60 * 1000;
+/**
+ * The number of open tunnels to http deployments, by proxy. A proxy that has one supports CONNECT,
+ * so its refusal concerns only that one connection.
+ */
+const plainTunnelCounts = new Map<string, number>();
+/** These statuses ask for credentials or for patience. */
+const UNRELATED_STATUSES: ReadonlySet<number> = new Set([407, 408, 429]);
 
 /** Returns true if the transport should talk to the proxy as if it were the deployment. */
 export function isForwardingProxy(proxy: URL): boolean {
@@ -96,6 +103,7 @@ export class ProxyTunnel extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    if (this.#isOpen) this.#count(-1);
     this.#carrier.destroy();
     done(error);
   }
@@ -120,27 +128,31 @@ export class ProxyTunnel extends Duplex {
     const rest = this.#answer.subarray(end + END_OF_HEAD.length);
     this.#answer = Buffer.alloc(0);
     this.#isOpen = true;
+    this.#count(1);
     this.emit("connect");
     if (rest.length > 0) this.push(rest);
     this.#heldWrite?.();
     this.#heldWrite = undefined;
   }
 
+  #count(change: 1 | -1): void {
+    const { host } = this.#proxy;
+    if (!this.#target.secure)
+      plainTunnelCounts.set(host, (plainTunnelCounts.get(host) ?? 0) + change);
+  }
+
   #refuse(what: string, mayForward: boolean): void {
     const { host } = this.#proxy;
     const message = `Proxy ${host} ${what} when asked to CONNECT to ${addressOf(this.#target)}`;
     const retrySafe = mayForward && !this.#target.secure;
-    if (retrySafe) refusedAtMs.set(host, performance.now());
+    if (retrySafe && !plainTunnelCounts.get(host)) refusedAtMs.set(host, performance.now());
     this.destroy(new TransportError("PROXY_REFUSED", message, { retrySafe }));
   }
 }
 
-/**
- * True if the status rejects the CONNECT method, rather than the credentials (407) or an upstream
- * failure.
- */
+/** True if the status may reject the CONNECT method itself. */
 function isAboutConnect(status: number): boolean {
-  return (status >= 400 && status < 500 && status !== 407) || status === 501;
+  return (status >= 400 && status < 500 && !UNRELATED_STATUSES.has(status)) || status === 501;
 }
 
 function addressOf({ host, port }: DeploymentTarget): string {
