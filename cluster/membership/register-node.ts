@@ -87,7 +87,12 @@ export function registerNode(
   const nodeId = isForced ? forceNodeId : nextId(document);
   let next = document;
   for (const old of namesakes) next = withNode(next, { ...old, storageState: "gone" });
-  next = withNode(next, newNodeRecord(nodeId, registration));
+  // A further thread must not refill a machine that an operator has drained.
+  const first = next.nodes.find(
+    (node) => node.nodeName === registration.machine && node.storageState !== "gone",
+  );
+  const workerState = first === undefined || first.workerState === "active" ? "active" : "draining";
+  next = withNode(next, { ...newNodeRecord(nodeId, registration), workerState });
   const isForcedIdBurnt = forceNodeId !== undefined && !isForced;
   return { kind: "registered", document: next, nodeId, isForcedIdBurnt };
 }

@@ -35,11 +35,15 @@ export class NodeCountChange {
   }
 
   /**
-   * Reactivates nodes whose removal had begun when the machine last stopped. Resolves with false if
-   * the machine stops before that is done.
+   * Reactivates nodes whose removal had begun when the machine last stopped, unless an operator has
+   * drained the machine. Resolves with false if the machine stops before that is done.
    */
   async keep(indexes: readonly number[]): Promise<boolean> {
-    await this.#retry(() => this.#setStates(indexes, "active"));
+    await this.#retry(async () => {
+      if (indexes.length === 0) return;
+      const isDrained = (await this.#list([1])).some(({ workerState }) => workerState !== "active");
+      await this.#setStates(indexes, isDrained ? "draining" : "active");
+    });
     return !this.#options.isStopping();
   }
 

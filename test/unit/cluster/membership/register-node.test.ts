@@ -57,6 +57,20 @@ describe("a node that registers", () => {
     expect(decodeNodesDocument(encodeNodesDocument(document))).toEqual(document);
   });
 
+  test.each([
+    ["active", "a.2", "active"],
+    ["draining", "a.2", "draining"],
+    ["disabled", "a.2", "draining"],
+    ["draining", "a", "active"],
+    ["draining", "b.2", "active"],
+  ] as const)("beside the %s node a, with a new disk as %s, is %s", (workerState, name, state) => {
+    const { nodes } = register(EMPTY, registration("a")).document;
+    const before = { ...EMPTY, nodes: nodes.map((node) => ({ ...node, workerState })) };
+    const asked = registration(name, { machine: name[0], directoryId: "new" });
+
+    expect(register(before, asked).document.nodes.at(-1)?.workerState).toBe(state);
+  });
+
   test("has to know the format that the others write", () => {
     const document = { ...EMPTY, format: 3 };
 

@@ -95,3 +95,15 @@ test.each(["other", undefined])(
     expect(stranger).toMatchObject({ workerState: "active", replicas: 3 });
   },
 );
+
+test.each(["active", "draining"])(
+  "a node that stays after all follows the first: %s",
+  async (it) => {
+    members.push({ nodeId: 1, nodeName: "box", machine: "box", workerState: it, replicas: 0 });
+    const kept = Object.assign(add(0, "box"), { workerState: "disabled" });
+
+    await change().keep([2]);
+
+    expect(kept.workerState).toBe(it);
+  },
+);
