@@ -80,6 +80,17 @@ test.for<[string, Jobs, string[]]>([
   expect(calls).toEqual(["Old", ...expected]);
 });
 
+test("a moved schedule does not run for a new time before its drain", async () => {
+  const next = { New: { every: "1h", offset: "10m", name: "Old.job" } };
+  await register({ Old: HOURLY });
+  await passAnHour();
+
+  await drain(next);
+  await register(next);
+
+  expect(calls).toEqual(["Old"]);
+});
+
 test("the old code makes up the time after a deploy that was given up", async () => {
   await register({ Old: HOURLY });
   await drain({});

@@ -25,7 +25,14 @@ export function continuationMsOf(
   { declared, stored }: ScheduleStep,
   deleted: readonly ScheduleStep[],
 ): number | undefined {
-  if (stored !== undefined || declared === undefined) return drainedUpToMs(stored);
+  if (declared === undefined) return undefined;
+  if (stored !== undefined) {
+    const endMs = drainedUpToMs(stored);
+    if (endMs === undefined || isSameTiming(stored.definition.timing, declared.timing))
+      return endMs;
+    // The end may be as early as the last run, and new times before the drain were never due.
+    return Math.max(endMs, stored.modifiedAtMs);
+  }
   const ends = deleted
     .flatMap((step) => step.stored ?? [])
     .filter(({ definition }) => isSameTiming(definition.timing, declared.timing))
