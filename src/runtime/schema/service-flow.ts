@@ -6,6 +6,7 @@ import {
   FLOW_METADATA,
   type FlowDeclaration,
   type FlowMetadataName,
+  flowForCallWithoutInput,
   flowMetadataTextsOf,
   GROUP_POLICY_FIELDS,
   type HandlerFlow,
@@ -32,7 +33,10 @@ export function handlerFlowOf(
   service: StoredService,
   handler: StoredHandler,
 ): HandlerFlow | undefined {
-  return compileFlow(serviceDeclarationOf(service), handlerDeclarationOf(service, handler));
+  const flow = compileFlow(serviceDeclarationOf(service), handlerDeclarationOf(service, handler));
+  if (flow === undefined || handler.metadata?.[FAILURE_OF_METADATA] === undefined) return flow;
+  // Each failed job needs its own `onFailure`, which has another input, and the job has paid.
+  return { ...flowForCallWithoutInput(flow), cost: [], used: undefined };
 }
 
 /** Returns the flow control declarations of the service, followed by those of each handler. */

@@ -119,7 +119,7 @@ export interface CallFlow {
   readonly isScopeFirst?: boolean | undefined;
   /**
    * Whether a limit may refuse the call when it arrives, or never. Set only for calls made from
-   * ingested records, such as Kafka records; see `calls/ways-in.ts`.
+   * ingested records, such as Kafka records (see `calls/ways-in.ts`), and for a job's `onFailure`.
    */
   readonly refusable?: "on-arrival" | "never" | undefined;
 }

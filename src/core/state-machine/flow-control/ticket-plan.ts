@@ -185,8 +185,8 @@ function ticketOf(
 }
 
 /**
- * Returns the kind of a ticket. Ingested records and outgoing events are `patient`: once queued
- * they are never refused, since they have no caller that could retry.
+ * Returns the kind of a ticket. Ingested records, outgoing events and calls of `onFailure` are
+ * `patient`: once queued they are never refused, since they have no caller that could retry.
  */
 function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
   if (!isFirst) return "again";
@@ -194,7 +194,10 @@ function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
 }
 
 function isPatient(metadata: InvocationMetadata): boolean {
-  return isSourceRecord(metadata) || isEventService(metadata.target.service);
+  const { invokedBy, flow } = metadata;
+  // A group's run also counts as a handler's call, and may have this field from a restarted record.
+  const isOnFailure = invokedBy.kind === "service" && flow?.refusable === "never" && !flow.group;
+  return isOnFailure || isSourceRecord(metadata) || isEventService(metadata.target.service);
 }
 
 /**

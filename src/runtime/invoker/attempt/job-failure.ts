@@ -46,7 +46,10 @@ export function outcomeOfJobFailure(
     undefined,
   );
   if (resolved.ok && resolved.command.kind === "one-way-call") {
-    return { kind: "job-failed", failure, onFailure: resolved.command.call };
+    const { call } = resolved.command;
+    // Nobody would hear of a refusal, and a job often fails just when its limit is full.
+    const flow = { cost: [], ...call.flow, refusable: "never" } as const;
+    return { kind: "job-failed", failure, onFailure: { ...call, flow } };
   }
   const reason = resolved.ok === false ? resolved.refusal.reason : "it is no registered handler";
   const problem = `the job has failed, and its onFailure cannot start: ${reason}`;
