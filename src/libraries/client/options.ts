@@ -28,11 +28,14 @@ export function warnOfUnknown(options: object | undefined, owner: string, known:
   for (const name of unknownOf(options ?? {}, known)) {
     const shown = name.slice(0, NAME_CHARACTERS_MAX);
     const text = `${owner} has got the unknown option "${shown}". It takes ${known}`;
-    const hasValue = Object(options)[name] !== undefined;
-    if (!hasValue || warned.has(text) || warned.size >= WARNINGS_MAX) continue;
-    warned.add(text);
-    warn(text);
+    if (Object(options)[name] !== undefined) warnOnce(text);
   }
+}
+
+export function warnOnce(text: string): void {
+  if (warned.has(text) || warned.size >= WARNINGS_MAX) return;
+  warned.add(text);
+  warn(text);
 }
 
 export function warn(text: string): void {

@@ -133,6 +133,11 @@ export function host<T>(
 }
 
 function attach(context: restate.Context & Extended, job: Job): object {
+  if (hasNewestOrder(context)) {
+    // A promise's `orTimeout` sleeps through the SDK's own context.
+    const { sleep } = context;
+    context.sleep = (end, name) => sleep.call(context, sleepDuration(end), name);
+  }
   context[EXTENSION] = createExtension(context, new Scheduler(job));
   return context[EXTENSION];
 }
@@ -160,8 +165,8 @@ function createExtension(context: restate.Context, scheduler: Scheduler): object
 function createOverrides(context: restate.Context, job: Job) {
   type Action = () => unknown;
   return {
-    sleep: (end: Date | number, name?: string) =>
-      context.sleep(sleepDuration(end, hasNewestOrder(context)), name),
+    sleep: (end: number, name?: string) =>
+      context.sleep(hasNewestOrder(context) ? end : sleepDuration(end, false), name),
     run(first: string | Action, action?: Action, options?: object) {
       warnOfUnknown(options, "context.run", RUN_OPTIONS);
       const isNamed = typeof first === "string";

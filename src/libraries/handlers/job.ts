@@ -19,9 +19,10 @@ import { withCauses } from "./causes.ts";
 import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
 import { callHook, noteStart } from "./on-error.ts";
 import { endJob, endsJobs, requireEndOfJobs } from "./on-failure.ts";
+import { encodeStepResult } from "./results.ts";
 import { Rounds } from "./rounds.ts";
 import { requireKnownSdk } from "./sdk-check.ts";
-import { codecsOf, isPause, isTerminal, terminalOf } from "./sdk-internals.ts";
+import { codecsOf, isPause, isTerminal } from "./sdk-internals.ts";
 
 export interface JobSettings extends JobOptions {
   /** The name of the handler that runs `onFailure`. */
@@ -68,7 +69,8 @@ export class Job {
       if (endsAtOnce || (onError ?? failureHandler)) loop.end();
       // In a replay, a result would contradict the rest of the journal.
       const thrown = await this.#fail(error, undefined, endsAtOnce || !isReplaying);
-      if (endsAtOnce && terminalOf(context, thrown) !== undefined && !loop.hasFault) {
+      // This acts only if the SDK writes a failure. A hook may still make any error terminal.
+      if (endsAtOnce && !loop.hasFault) {
         endJob(context, this.rounds.cancellations === 0 ? failureHandler : undefined);
       }
       throw thrown;
@@ -78,13 +80,20 @@ export class Job {
   /** Replaces the SDK's `run`. */
   run<T>(name: string, action: () => T | Promise<T>, options?: object): RestatePromise<T> {
     const isBounded = !Object.keys(options ?? {}).some((option) => /retry/i.test(option));
-    const { serde = codecsOf(this.#context).defaultSerde }: { serde?: object } = options ?? {};
+    const { serde = codecsOf(this.#context).defaultSerde }: { serde?: Serde<unknown> } = options ?? {};
     const watch = this.rounds.branches.watch(name, serde === serdes.json);
-    const once = async () =>
-      watch?.noteRun() ??
-      this.around(name, action).catch(async (error: unknown) => {
-        throw await this.#fail(error, name, isBounded);
-      });
+    const once = async () => {
+      watch?.noteRun();
+      try {
+        const value = await this.around(name, action);
+        if (this.settings.retry) encodeStepResult(name, () => serde.serialize(value));
+        return value;
+      } catch (error) {
+        const thrown = await this.#fail(error, name, isBounded);
+        this.#hasProgress ||= isTerminal(this.#context, thrown);
+        throw thrown;
+      }
+    };
     const marks = watch && { serde: watch.around(serdes.json as Serde<T>) };
     const promise = this.#context.run<T>(name, once, { ...options, ...marks });
     // If the SDK counts the attempts, no report has been final yet.

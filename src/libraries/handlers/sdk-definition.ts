@@ -3,6 +3,7 @@ import * as restate from "@restatedev/restate-sdk/fetch";
 import { FAILURE_OF_METADATA } from "#core/model/job-failure";
 import { ORDER, ORDER_METADATA } from "#core/model/library-order";
 import { declaredToolOf } from "#core/model/tools";
+import { checkDurations } from "#libraries/client/duration-checks";
 import { refuseUnknown, warn, warnOfUnknown } from "#libraries/client/options";
 import { host } from "./context.ts";
 import { type InputSchema, inputSerdeOf } from "./input.ts";
@@ -16,9 +17,9 @@ import {
 } from "./metadata.ts";
 import { reportingRefusals } from "./on-error.ts";
 import { FAILURE_SUFFIX, type FailedJob, type FailureOption, inputOf } from "./on-failure.ts";
+import { encodeResult } from "./results.ts";
 import { requireKnownSdk } from "./sdk-check.ts";
 import { codecsOf, isMock } from "./sdk-internals.ts";
-import { encodeResult } from "./steps.ts";
 
 export type Handler<TContext> = (context: TContext, input: never) => Promise<unknown>;
 
@@ -135,7 +136,7 @@ function wrapHandler(service: AnyDefinition, name: string, wrapperOf: WrapperOf)
   ];
 }
 
-/** The SDK ignores what it does not know, and a later one may know more. So this only warns. */
+/** The SDK ignores what it does not know, and a later one may know more. So names only warn. */
 function checkSdkOptions(
   options: { retryPolicy?: object } | undefined,
   owner: string,
@@ -143,6 +144,7 @@ function checkSdkOptions(
 ) {
   warnOfUnknown(options, `${owner}, in options,`, known);
   warnOfUnknown(options?.retryPolicy, `${owner}, in retryPolicy,`, POLICY_OPTIONS);
+  checkDurations(options, owner);
 }
 
 function toSdkOptions({ action, options: given }: HandlerParts, owner: string) {

@@ -220,13 +220,9 @@ export function failByError(given: object, stackOf: (failure: SdkFailure) => str
 }
 
 /** The option `asTerminalError` can make any error terminal. */
-export function terminalOf(context: object, error: unknown): TerminalError | undefined {
-  const { asTerminalError } = context as { asTerminalError?(error: unknown): TerminalError };
-  return error instanceof TerminalError ? error : asTerminalError?.(error);
-}
-
 export function isTerminal(context: object, error: unknown): boolean {
-  return terminalOf(context, error) !== undefined;
+  const { asTerminalError } = context as { asTerminalError?(error: unknown): TerminalError };
+  return error instanceof TerminalError || asTerminalError?.(error) !== undefined;
 }
 
 /** The SDK's build for workerd does not export `PauseError`. */

@@ -5,9 +5,7 @@ import {
   type Duration,
   type Serde,
   serde as serdes,
-  TerminalError,
 } from "@restatedev/restate-sdk/fetch";
-import { errorMessage } from "#base/error-message";
 import type { Operation } from "#libraries/client/operation";
 import { RETRY_OPTIONS } from "#libraries/client/options";
 import { StepCancelled, StepControl } from "#libraries/client/running-steps";
@@ -19,6 +17,7 @@ import { refuseUnknownIn } from "./order.ts";
 import { type PermitOptions, permitOf } from "./permits.ts";
 import type { Classifying } from "./provider-errors.ts";
 
+import { encodeStepResult } from "./results.ts";
 import { runnerOf } from "./retries.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -114,24 +113,4 @@ export function* plainStep<T>(
     control.abort(error);
     throw error;
   }
-}
-
-/**
- * The SDK would retry a result that it cannot write without any bound, and pay for each run.
- *
- * @throws TerminalError if `encode` throws
- */
-export function encodeResult(owner: string, encode: () => Uint8Array, remedy = ""): Uint8Array {
-  try {
-    return encode();
-  } catch (error) {
-    const problem = `The result of ${owner} cannot be recorded: ${errorMessage(error)}`;
-    throw new TerminalError(problem + remedy);
-  }
-}
-
-export function encodeStepResult(name: string, encode: () => Uint8Array): Uint8Array {
-  const remedy =
-    ". The step has run, and is not retried. Return plain data, such as an id or nothing";
-  return encodeResult(`the step "${name}"`, encode, remedy);
 }

@@ -20,8 +20,9 @@ import { printDuration } from "./checks.ts";
 import { refuseUnknownIn } from "./order.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
+import { encodeStepResult } from "./results.ts";
 import type { Scheduler } from "./scheduler.ts";
-import { encodeStepResult, limitedStep, type StepOptions } from "./steps.ts";
+import { limitedStep, type StepOptions } from "./steps.ts";
 
 type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
 

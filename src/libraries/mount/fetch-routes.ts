@@ -5,6 +5,7 @@ import {
   type FetchEndpointOptions,
   type LoggerTransport,
 } from "@restatedev/restate-sdk/fetch";
+import { checkDurations } from "#libraries/client/duration-checks";
 import { ENDPOINT_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import { readIdentityKeys } from "#libraries/serve/identity-keys";
 import { withoutReplayStops } from "#libraries/serve/replay-log";
@@ -53,6 +54,7 @@ export function createRoute(options: MountOptions): Route {
     throw new TypeError("A mount needs a list of services: { services: [greeter] }");
   }
   warnOfUnknown(options, "A mount", `${ENDPOINT_OPTIONS}, concurrency`);
+  checkDurations(options.defaultServiceOptions, "A mount");
   const bound = readBound(options.concurrency);
   let endpoint: Route | undefined;
   return async (request) => {

@@ -1,4 +1,5 @@
 import { createEndpointHandler, type NodeEndpointOptions } from "@restatedev/restate-sdk";
+import { checkDurations } from "#libraries/client/duration-checks";
 import { ENDPOINT_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import { DrainingServer } from "./draining-server.ts";
 import { findFallbackReason } from "./fallback.ts";
@@ -35,6 +36,7 @@ export async function serve(options: ServeOptions): Promise<Worker> {
   }
   const own = "port, host, workerName, shutdownTimeout, transport, handleSignals";
   warnOfUnknown(options, "serve", `${ENDPOINT_OPTIONS}, ${own}`);
+  checkDurations(options.defaultServiceOptions, "serve");
   const settings = readSettings(options, process.env);
   const { identityKeys, name, shutdownTimeoutMs } = settings;
   const logger = withoutReplayStops(options.logger);

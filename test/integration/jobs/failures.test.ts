@@ -9,6 +9,7 @@ import { connect } from "#libraries/page/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
 import { DataDirectory } from "../../../cluster/membership/data-directory.ts";
 import { runPart } from "../../../src/libraries/handlers/fan-out-parts.ts";
+import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { defineMiddleware, defineWebhooks } from "./failures-manual.ts";
 
 type Context = stet.Context<string | undefined>;
@@ -29,6 +30,7 @@ const fail = (): never => {
 const refuse = () => Promise.reject(new stet.TerminalError("refused"));
 const seeInput = (context: Context, input: unknown) =>
   context.step("see", () => see(context.tenant, input));
+const mark = (context: Context) => context.step("mark", () => see("marked"));
 const scripted = (options: stet.JobOptions) =>
   stet.handler(options, (context: Context) => script(context));
 
@@ -65,12 +67,15 @@ const jobs = stet.service({
       { retry: { maxAttempts: 1 }, onFailure: (context: Context) => script(context) },
       refuse,
     ),
-    cut: stet.handler(
+    cut: stet.handler({ retry: { maxAttempts: 3 }, onFailure: mark }, (context: Context) =>
+      script(context),
+    ),
+    hooked: stet.handler(
       {
-        retry: { maxAttempts: 3 },
-        onFailure: (context: Context) => context.step("mark", () => see("marked")),
+        onFailure: mark,
+        options: { hooks: [() => ({ interceptor: { handler: (next) => next().catch(refuse) } })] },
       },
-      (context: Context) => script(context),
+      async () => fail(),
     ),
     strict: stet.handler(
       { input: z.object({ to: z.string() }), onError, onFailure: seeInput },
@@ -91,6 +96,12 @@ const flow = stet.workflow({
   name: "Flow",
   handlers: { run: stet.handler({ onFailure: seeInput }, refuse) },
 });
+const limited = stet.object({
+  name: "Limited",
+  scope: "none",
+  metadata: { "stet.limit": "own/{key}", "stet.cost": "tokens={header.x-tokens}" },
+  handlers: { job: stet.handler({ onFailure: mark }, refuse) },
+});
 const item = stet.task({ name: "Item", scope: "none", onFailure: seeInput }, refuse);
 const forgotten = stet.task(
   { name: "Forgotten", scope: "none", options: { idempotencyRetention: 0 } },
@@ -98,7 +109,7 @@ const forgotten = stet.task(
 );
 
 beforeAll(async () => {
-  const services = [webhooks, jobs, flow, item, forgotten];
+  const services = [webhooks, jobs, flow, limited, item, forgotten];
   const fates = ({ text }: { text: string }) => {
     if (!lost?.test(text)) return "arrives";
     lost = undefined;
@@ -185,6 +196,42 @@ test("a plain run keeps its own retry options", async () => {
   await play("three", (context) => context.run("post", fail, { maxRetryAttempts: 2 }));
 
   expect(seen).toEqual([0, 0]);
+});
+
+test("a plain run that makes up for a failed one has its own attempts", async () => {
+  await play("three", (context) =>
+    context.run("ship", fail).catch(() => context.run("refund", fail)),
+  );
+
+  expect(seen).toEqual([0, 15, 45, 45, 60, 90]);
+});
+
+test("a plain run whose result cannot be recorded is not repeated", async () => {
+  const status = await play("three", (context) => context.run("pay", () => seeSecond() ?? 1n));
+
+  expect([seen, status.state]).toEqual([[0], "failed"]);
+});
+
+test("onFailure runs after a hook has made the error terminal", async () => {
+  await play("hooked", refuse);
+
+  expect(seen).toEqual([0, "marked"]);
+});
+
+test.each([
+  ["full", "--rate 1/1m --max-waiting 0"],
+  ["slow", "--rate 1/1m --max-wait 1s"],
+  ["spent", "--budget 1/1h --when-spent refuse"],
+  ["costly", "--budget 150tokens/1d --when-spent refuse"],
+])("the limit %s, with %s, refuses no onFailure", async (name, rule) => {
+  const set = `rules set own/${name} ${rule} --admin ${server.adminAPIBaseUrl()}`;
+  expect(await runCommand(set)).toMatchObject({ exitCode: 0 });
+  const url = `${server.baseUrl()}/Limited/${name}/job/send`;
+
+  await fetch(url, { method: "POST", headers: { "x-tokens": "100" } });
+  await server.time.advance("3h");
+
+  expect(seen).toEqual(["marked"]);
 });
 
 test("a PauseError in the last attempt pauses the call, and the client tells that", async () => {

@@ -74,6 +74,7 @@ const lacks = (owner: string) => `${owner} has no option "nope"`;
 /** Each use has the outcome that 0.6.0's library gave it. */
 const MISUSES: [(context: stet.Context<string | undefined>) => unknown, string][] = [
   [(it) => it.sleep({ weeks: 1 } as never), "done"],
+  [(it) => it.awakeable().promise.orTimeout("1h" as never), "Timeout occurred"],
   [(it) => it.sleep(new Date(Number.NaN)), "done"],
   [
     (it) => it.step("a", one, { limit: tenants }),

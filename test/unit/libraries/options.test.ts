@@ -180,10 +180,29 @@ test.each([
   { weeks: 1, days: 2 },
   { hours: 1, mins: 5 },
   { wait: 5 },
+  { days: Number.NaN },
+  Number.NaN,
   inheriting({ weeks: 1, days: 0 }),
 ])("a wait of %j is refused", (duration) => {
   expect(() => sleepDuration(duration as never)).toThrow("in days, hours");
   expect(() => stet.sendOptions({ delay: duration as never })).toThrow("in days, hours");
+  for (const name of ["idempotencyRetention", "workflowRetention"])
+    expect(() => service({ options: { [name]: duration } })).toThrow(`in ${name}, needs`);
+});
+
+test.each<[string, () => unknown]>([
+  ["has no value for days", () => sleepDuration({ days: undefined } as never)],
+  ["in abortTimeout, needs", () => service({ options: { abortTimeout: "1h" } })],
+  ["in maxInterval, needs", () => service({ options: { retryPolicy: { maxInterval: "1h" } } })],
+])("a duration that has worked as zero gets one warning: %s", (text, use) => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
+  sleepDuration({ hours: undefined, minutes: 0 } as never);
+  service({ options: { inactivityTimeout: 5, onJournalMismatchErrors: "pause" } });
+
+  use();
+  use();
+
+  expect(warn.mock.calls).toEqual([[expect.stringContaining(text)]]);
 });
 
 test.each([

@@ -17,9 +17,9 @@ _is_check = ContextVar("stet_is_replay_check", default=False)
 
 
 def create_app(services: Any, calls: int = 0, /, **options: Any) -> AsgiApp:
-    """Wraps `restate.app`, with enough threads for this many calls at a time."""
+    """Wraps `restate.app`, with enough threads for this many calls that each await another."""
     endpoint = restate.app(services, **options)
-    pool = _threads.Pool(max(_threads.THREADS, calls))
+    pool = _threads.Pool(max(_threads.THREADS, 2 * calls))
     for name in ("restate.server", "restate.server_context"):
         logging.getLogger(name).addFilter(_is_shown)
 

@@ -13,12 +13,14 @@ from typing import Any, TypedDict
 import restate
 from restate import RestateDurableFuture, TerminalError
 from restate.exceptions import RetryableError
+from restate.serde import Serde
 
 from . import _tasks, _threads
 from ._causes import describe, in_place_of, with_causes
 from ._durations import print_duration
 from ._options import names_options
 
+HAS_RUN = ". The step has run, and is not retried. Return plain data, such as an id or nothing"
 _INTERVAL_MAX = timedelta(minutes=10)
 _HOOK_SECONDS_MAX = 5
 #: An event loop holds its tasks only weakly.
@@ -93,7 +95,7 @@ class Failures:
     reported: list[BaseException] = field(default_factory=list)
     #: The same holds for the failures of these runs of the SDK.
     runs: list[RestateDurableFuture[Any]] = field(default_factory=list)
-    #: This is true once a step has succeeded in this attempt. Stet then counts failures anew.
+    #: This is true once a step has ended in this attempt. Stet then counts failures anew.
     has_advanced: bool = False
 
     def step_defaults(self, initial: timedelta | None) -> dict[str, Any]:
@@ -140,17 +142,26 @@ class Failures:
         return result
 
     async def call_in_run(
-        self, step: str, function: Callable[[], object], has_own_retries: bool = False
+        self,
+        step: str,
+        function: Callable[[], object],
+        has_own_retries: bool = False,
+        serde: Serde[Any] | None = None,
     ) -> object:
         """Runs the function of a plain `run`, which the SDK retries by ending the attempt."""
         try:
-            return await self.call(step, function)
+            result = await self.call(step, function)
+            if serde is not None and "retry" in self.options:
+                _require_recordable(step, serde, result)
+            return result
         except TerminalError as error:
             await self.report(error, step, self.attempt, is_final=True)
+            self.has_advanced = True
             raise
         except Exception as error:
             outcome = with_causes(error) if has_own_retries else self.bound(error)
             await self.report(error, step, self.attempt, isinstance(outcome, TerminalError))
+        self.has_advanced |= isinstance(outcome, TerminalError)
         raise outcome
 
     async def report(
@@ -198,6 +209,15 @@ def interval(retries: Any, earlier_retries: int) -> timedelta:
         delay *= retries.get("retry_interval_factor", 2) ** earlier_retries
         return min(delay, longest)
     return longest
+
+
+def _require_recordable(step: str, serde: Serde[Any], result: object) -> None:
+    """The SDK would repeat the function, beyond its bound, for a result that it cannot write."""
+    try:
+        serde.serialize(result)
+    except Exception as error:
+        problem = f'The result of the step "{step}" cannot be recorded: {error}'
+        raise TerminalError(problem + HAS_RUN) from error
 
 
 async def _call_hook(hook: Callable[[], object]) -> None:

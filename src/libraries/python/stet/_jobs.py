@@ -114,7 +114,8 @@ class Job:
         if not is_cancellation and not await _is_reported(failures, error):
             is_final = isinstance(outcome, TerminalError)
             await failures.report(error, None, failures.attempt, is_final)
-        if isinstance(outcome, TerminalError) and ends_at_once:
+        # This acts only if the SDK writes a failure, as after a context manager's terminal error.
+        if ends_at_once:
             is_due = self.has_on_failure and not rounds.cancellations
             _end_job(failures.context, self.name + ON_FAILURE_SUFFIX if is_due else None)
         return error if terminal else outcome

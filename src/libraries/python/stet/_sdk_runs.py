@@ -20,9 +20,11 @@ class _Marks(DefaultSerde[Any]):
         super().__init__()
         self.name = name
         self.serde: MarkingSerde | None = None
+        self.given: Any = None
 
     def replace(self, given: Any) -> Any:
         """Another serde may not be JSON, so it stays as it is."""
+        self.given = given
         return self if type(given) is DefaultSerde else given
 
     def with_maybe_type(self, type_hint: Any = None) -> Any:
@@ -67,7 +69,8 @@ def _start(
         if marks.serde is not None:
             marks.serde.note()
         function = functools.partial(action, *args, **options)
-        return await failures.call_in_run(marks.name, function, has_own_retries)
+        serde = marks.serde or marks.given
+        return await failures.call_in_run(marks.name, function, has_own_retries, serde)
 
     future = start(perform)
     watch(marks.name)

@@ -9,7 +9,7 @@ from typing import Any, Generic, TypeVar
 import restate
 from restate import TerminalError
 
-from ._failures import failures_of
+from ._failures import HAS_RUN, failures_of
 from ._json import present, read, to_json
 from ._limit import Unit
 from ._operation import Operation
@@ -23,7 +23,6 @@ from ._serde import checked_json
 T = TypeVar("T")
 #: A step with a timeout makes as many attempts as Stet's default policy.
 _TIMED_ATTEMPTS_MAX = 70
-_HAS_RUN = ". The step has run, and is not retried. Return plain data, such as an id or nothing"
 
 
 class StepOptions(PermitOptions[T, Unit], RetryOptions, Generic[T, Unit], total=False):
@@ -107,11 +106,11 @@ class Action:
             if self._hint is inspect.Signature.empty and to_json(result) != result:
                 raise TypeError(_missing_annotation(self._function, result))
         except (TypeError, ValueError) as error:
-            raise TerminalError(f"{self._owner} cannot be recorded: {error}{_HAS_RUN}") from error
+            raise TerminalError(f"{self._owner} cannot be recorded: {error}{HAS_RUN}") from error
         try:
             return checked_json(self._hint, result, self._owner, is_trusted=True)
         except TypeError as error:
-            raise TerminalError(f"{error}{_HAS_RUN}") from error
+            raise TerminalError(f"{error}{HAS_RUN}") from error
 
     def read(self, data: object) -> Any:
         return read(self._hint, data, is_trusted=True)

@@ -2,7 +2,7 @@
 
 import contextlib
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -83,6 +83,19 @@ def unannotated(ctx):  # type: ignore[no-untyped-def]
 @account.handler(on_failure=mark_key, input_serde=BytesSerde(), accept="application/octet-stream")
 async def unbounded(ctx: stet.ObjectContext, data: bytes) -> Any:
     return await scene.script(ctx)
+
+
+@contextlib.asynccontextmanager
+async def making_terminal() -> AsyncIterator[None]:
+    try:
+        yield
+    except KeyError as error:
+        raise stet.TerminalError("no row", 404) from error
+
+
+@account.handler(on_failure=mark_key, invocation_context_managers=[making_terminal])
+async def managed(ctx: stet.ObjectContext) -> None:
+    raise KeyError(ctx.key())
 
 
 @onboard.main(on_failure=mark_key, retry=stet.Retry(max_attempts=1))

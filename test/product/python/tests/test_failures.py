@@ -22,7 +22,7 @@ from stet._causes import describe
 from stet.testing import Call, Server, StetError
 from stet.testing._requests import request
 
-from failing import Scene, job, once, plain_job, scene, unannotated, unbounded, welcome
+from failing import Scene, job, managed, once, plain_job, scene, unannotated, unbounded, welcome
 from services import HOUR, WAIT, echo, journal_of, last_failure, until
 
 MESSAGE = "RuntimeError('no mail')\nCaused by: ConnectionError('refused')"
@@ -74,6 +74,35 @@ def test_a_job_fails_after_its_attempts_and_tells_both_hooks(
         (repr(error), it.invocation_id, it.service, it.handler) for error, it in scene.errors
     } == {("RuntimeError('no mail')", call.id, "Bounded", "job")}
     assert until(lambda: scene.failures) == [([7], stet.Failure(MESSAGE, 500, call.id))]
+
+
+@pytest.mark.parametrize("place", ["step", "typed", "run"])
+def test_a_compensation_has_its_own_attempts(stet_server: Server, place: str) -> None:
+    async def script(ctx: stet.Context) -> None:
+        with pytest.raises(stet.TerminalError):
+            await PLACES[place](ctx, fail)
+        await PLACES[place](ctx, fail)
+
+    scene.script = script
+
+    failure_of(stet_server, stet_server.send(job, [7]))
+
+    assert [attempt for _, attempt, _ in scene.reports] == [1, 2, 3, 1, 2, 3]
+
+
+@pytest.mark.parametrize("place", ["typed", "run"])
+def test_a_run_with_an_unrecordable_result_is_not_repeated(stet_server: Server, place: str) -> None:
+    scene.script = lambda ctx: PLACES[place](ctx, lambda: scene.sessions.append)
+
+    assert "cannot be recorded" in failure_of(stet_server, stet_server.send(job, [7]))[1]
+    assert [step for step, _ in scene.sessions].count(place) == 1
+
+
+def test_on_failure_follows_an_error_that_became_terminal_outside(stet_server: Server) -> None:
+    call = stet_server.tenant("acme").send(managed, key="a")
+
+    assert failure_of(stet_server, call) == (404, "no row")
+    assert len(until(lambda: scene.failures)) == 1
 
 
 @pytest.mark.parametrize("place", PLACES)
