@@ -46,7 +46,7 @@ export const ACCESS_ERRORS = defineErrors({
   },
   JOIN_TOKEN_INVALID: {
     status: 403,
-    meaning: "The join token lets this node not in",
+    meaning: "The join token does not admit this node",
     advice: 'Create a new one with "stet access invite", and start the node with it',
   },
   CERTIFICATE_REFUSED: {

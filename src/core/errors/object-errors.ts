@@ -4,7 +4,8 @@ import { defineErrors } from "./error-definition.ts";
 export const OBJECT_ERRORS = defineErrors({
   SCOPE_REQUIRED: {
     status: 400,
-    meaning: 'The service has the metadata stet.scope = "required", and the request names no scope',
+    meaning:
+      'The service has stet.scope = "confined" or "required", and the request names no scope',
     advice:
       "Name the scope of the tenant, as in /restate/scope/acme/call/Chat/7/say, or with --scope",
   },

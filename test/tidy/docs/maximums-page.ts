@@ -381,11 +381,6 @@ const ADMIN: readonly Limit[] = [
     "REGISTRY_FULL",
   ],
   [
-    "budgets with a time zone",
-    ["src/runtime/schema/rule-document.ts", "ZONED_BUDGETS_MAX"],
-    "RULE_BOOK_FULL",
-  ],
-  [
     "queues that are paused",
     ["src/runtime/schema/rule-document.ts", "PAUSED_QUEUES_MAX"],
     "RULE_BOOK_FULL",

@@ -4,7 +4,7 @@
  */
 
 import type { InvocationView, MissingDeploymentView, SentencePart } from "#core/api-types/views";
-import type { DeploymentId } from "#core/model/index";
+import { type DeploymentId, isEventService } from "#core/model/index";
 import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { plain, quoted, strong } from "./sentence-parts.ts";
 
@@ -31,6 +31,8 @@ export function diagnoseMissingHandler(
   schema: SchemaSnapshot,
   { target: { service, handler }, pin }: InvocationTargetAndPin,
 ): Omit<MissingDeploymentView, "is_running"> | null {
+  // An event needs no deployment, and its last error names a missing destination.
+  if (isEventService(service)) return null;
   const latest = schema.resolveHandler(service, handler)?.deploymentId;
   const has = (id: DeploymentId) => schema.resolvePinnedHandler(id, service, handler) !== undefined;
   if (pin === undefined ? latest !== undefined : has(pin.deploymentId)) return null;
