@@ -53,6 +53,8 @@ export interface RocksDbOptions {
 const EMPTY = new Uint8Array(0);
 const WRITE_BUFFER_BYTES = 32 * 1024 * 1024;
 const BACKGROUND_JOBS_MAX = 2;
+/** A reader passes over its rows once, so a cache of blocks would only take 32 MiB. */
+const READER_OPTIONS = { readOnly: true, blockCache: false, tableCacheIndexAndFilterBlocks: false };
 /**
  * Values of this size or more are written to separate blob files, which compaction does not copy.
  */
@@ -143,7 +145,7 @@ interface NativeOptions {
 
 type NativeClass = new (
   path: string,
-  options: NativeOptions | { readonly readOnly: true },
+  options: NativeOptions | typeof READER_OPTIONS,
 ) => NativeSession;
 
 /**
@@ -183,7 +185,7 @@ function loadRocksDb(): NativeClass {
  */
 export async function openRocksDbReader(directory: string): Promise<ReadOnlyStore> {
   const open = async () => {
-    const session = new (loadRocksDb())(directory, { readOnly: true });
+    const session = new (loadRocksDb())(directory, READER_OPTIONS);
     await session.ready();
     return withDecompression(new RocksDbReader(session), nextTurn);
   };

@@ -84,8 +84,8 @@ test.each([1, 50, 5_000])(
     const read = async (from: string) =>
       (await connection.read(`SELECT epoch_us(created_at) FROM ${from}`)).join();
     expect(await read("sorted")).toBe(await read("mixed ORDER BY 1"));
-    // Each of two ranges is copied in two parts, and then sorted in three pieces.
-    expect(trim).toHaveBeenCalledTimes(times === 1 ? 6 : 10);
+    // Each of two ranges is copied in two parts, and then sorted in five pieces.
+    expect(trim).toHaveBeenCalledTimes(times === 1 ? 6 : 14);
   },
 );
 
@@ -112,7 +112,10 @@ test("a sort caches no more of a large table than its budget", async () => {
   await engine.trim(1);
 
   const tables = { from: "large.mixed", into: "large.sorted" };
+  // As in the index, one transaction joins pieces that are smaller than a row group.
+  await connection.run("BEGIN");
   await insertInCreationOrder(connection, tables, { bytesMax: 3 * MIB, trim });
+  await connection.run("COMMIT");
 
   expect(Math.max(...cached)).toBeGreaterThan(MIB);
   expect(Math.max(...cached)).toBeLessThan(3 * MIB);

@@ -14,8 +14,8 @@ interface SortedTables {
   readonly into: string;
 }
 
-/** The memory that one invocation takes while the engine sorts it. */
-const SORTED_ROW_BYTES = 1_000;
+/** The memory that one invocation takes while the engine reads, sorts and writes it. */
+const SORTED_ROW_BYTES = 2_000;
 /** The memory that one invocation takes once a statement has read it from the file. */
 const CACHED_ROW_BYTES = 300;
 /**
