@@ -9,6 +9,7 @@ import {
   type Context,
   type RestatePromise,
   RetryableError,
+  type RunOptions,
   type Serde,
   serde as serdes,
   TerminalError,
@@ -68,19 +69,20 @@ export class Job {
     } catch (error) {
       if (endsAtOnce || (onError ?? failureHandler)) loop.end();
       // In a replay, a result would contradict the rest of the journal.
-      const thrown = await this.#fail(error, undefined, endsAtOnce || !isReplaying);
-      // This acts only if the SDK writes a failure. A hook may still make any error terminal.
+      throw await this.#fail(error, undefined, endsAtOnce || !isReplaying);
+    } finally {
+      // This acts only if the SDK writes a failure, which a hook can cause after any outcome.
       if (endsAtOnce && !loop.hasFault) {
         endJob(context, this.rounds.cancellations === 0 ? failureHandler : undefined);
       }
-      throw thrown;
     }
   }
 
   /** Replaces the SDK's `run`. */
   run<T>(name: string, action: () => T | Promise<T>, options?: object): RestatePromise<T> {
-    const isBounded = !Object.keys(options ?? {}).some((option) => /retry/i.test(option));
-    const { serde = codecsOf(this.#context).defaultSerde }: { serde?: Serde<unknown> } = options ?? {};
+    const own: RunOptions<T> = options ?? {};
+    const isBounded = (own.maxRetryAttempts ?? own.maxRetryDuration) === undefined;
+    const serde = own.serde ?? codecsOf(this.#context).defaultSerde;
     const watch = this.rounds.branches.watch(name, serde === serdes.json);
     const once = async () => {
       watch?.noteRun();

@@ -73,9 +73,11 @@ const jobs = stet.service({
     hooked: stet.handler(
       {
         onFailure: mark,
-        options: { hooks: [() => ({ interceptor: { handler: (next) => next().catch(refuse) } })] },
+        options: {
+          hooks: [() => ({ interceptor: { handler: (next) => next().finally(refuse) } })],
+        },
       },
-      async () => fail(),
+      (context: Context) => script(context),
     ),
     strict: stet.handler(
       { input: z.object({ to: z.string() }), onError, onFailure: seeInput },
@@ -212,8 +214,14 @@ test("a plain run whose result cannot be recorded is not repeated", async () => 
   expect([seen, status.state]).toEqual([[0], "failed"]);
 });
 
-test("onFailure runs after a hook has made the error terminal", async () => {
-  await play("hooked", refuse);
+test("a plain run with only a delay of its own keeps the bound of its job", async () => {
+  await play("three", (context) => context.run("post", fail, { initialRetryInterval: 5 }));
+
+  expect(seen).toEqual([0, 15, 45]);
+});
+
+test.each([fail, seeSecond])("onFailure follows a hook's terminal error: %#", async (job) => {
+  await play("hooked", async () => job());
 
   expect(seen).toEqual([0, "marked"]);
 });
@@ -221,7 +229,7 @@ test("onFailure runs after a hook has made the error terminal", async () => {
 test.each([
   ["full", "--rate 1/1m --max-waiting 0"],
   ["slow", "--rate 1/1m --max-wait 1s"],
-  ["spent", "--budget 1/1h --when-spent refuse"],
+  ["spent", "--budget 1/1d --when-spent refuse"],
   ["costly", "--budget 150tokens/1d --when-spent refuse"],
 ])("the limit %s, with %s, refuses no onFailure", async (name, rule) => {
   const set = `rules set own/${name} ${rule} --admin ${server.adminAPIBaseUrl()}`;
@@ -229,7 +237,7 @@ test.each([
   const url = `${server.baseUrl()}/Limited/${name}/job/send`;
 
   await fetch(url, { method: "POST", headers: { "x-tokens": "100" } });
-  await server.time.advance("3h");
+  await server.time.advance("2m");
 
   expect(seen).toEqual(["marked"]);
 });

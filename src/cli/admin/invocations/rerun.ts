@@ -53,7 +53,7 @@ export function rerunCommand(): Command {
     else if (row.idempotency_key !== undefined) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
     await warnIfRestarted(run, id);
     if (keepsKey)
-      run.show("If the failed run has an onFailure that is retrying, it still follows.");
+      run.show("If the failed run has an onFailure that has not ended, it still follows.");
     const service =
       file === undefined ? undefined : await readService(run.client, names.target_service_name);
     const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);

@@ -116,8 +116,9 @@ function withWaitFields(
   const { state, id, claims, isFirst } = plan;
   const isYielded = claims.lostLeases !== undefined;
   const isNewInScope = isFirst && !isYielded && ticket.path === scoped;
-  const mayOverspend =
-    !isFirst && ticket.charge.length > 0 && (claims.isInterrupted || hasCancelSignal(state, id));
+  const isCutShort = () => !isFirst && (claims.isInterrupted || hasCancelSignal(state, id));
+  const startsCleanup = purpose !== "permit" && isOnFailure(plan.metadata);
+  const mayOverspend = ticket.charge.length > 0 && (startsCleanup || isCutShort());
   const isRetry = !isFirst && ticket.charge.length > 0 && !mayOverspend && mayRefuseRetry(plan);
   const nextLimit = isNewInScope ? limit : undefined;
   const hidesCost = nextLimit !== undefined && ticket.charge.length === 0;
@@ -194,10 +195,14 @@ function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
 }
 
 function isPatient(metadata: InvocationMetadata): boolean {
-  const { invokedBy, flow } = metadata;
-  // A group's run also counts as a handler's call, and may have this field from a restarted record.
-  const isOnFailure = invokedBy.kind === "service" && flow?.refusable === "never" && !flow.group;
-  return isOnFailure || isSourceRecord(metadata) || isEventService(metadata.target.service);
+  return (
+    isOnFailure(metadata) || isSourceRecord(metadata) || isEventService(metadata.target.service)
+  );
+}
+
+/** A group's run also counts as a handler's call, and may have `refusable` from a record. */
+function isOnFailure({ invokedBy, flow }: InvocationMetadata): boolean {
+  return invokedBy.kind === "service" && flow?.refusable === "never" && flow.group === undefined;
 }
 
 /**

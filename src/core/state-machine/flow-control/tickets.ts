@@ -69,7 +69,7 @@ export interface Ticket {
    * then goes ahead of new calls.
    */
   readonly isYielded?: boolean | undefined;
-  /** True if the call was cancelled or interrupted. Budgets then charge it, but do not block it. */
+  /** True if the call cleans up, or was interrupted. Budgets charge it, but do not block it. */
   readonly mayOverspend?: boolean | undefined;
   /**
    * True for a new permit of a cancelled call. A spent budget then refuses the ticket, even if its

@@ -77,6 +77,7 @@ class Job:
             result = await host(context, start)
             if self.options.keys() & {"retry", "on_error"}:
                 self._require_sendable(result)
+            self._prepare_end(context)
             return result
         except Exception as error:
             outcome = await self._fail(failures, error)
@@ -98,14 +99,12 @@ class Job:
         rounds = rounds_of(failures.context)
         if rounds is None or rounds.loop.end is not None or _is_of_core(error):
             return error
-        ends_at_once = _ENDS_JOBS_HEADER in failures.context.request().attempt_headers
-        ends_at_once &= "retry" in self.options or self.has_on_failure
         if (terminal := terminal_cause(error)) is not None:
             outcome: Exception = terminal
         elif self.has_context_managers and "retry" not in self.options:
             # One of them may make this error terminal by its class.
             outcome = error
-        elif rounds.loop.is_replaying() and not ends_at_once:
+        elif rounds.loop.is_replaying() and not self._ends_at_once(failures.context):
             # No outcome can be written now, so the call follows the retry policy of the server.
             outcome = with_causes(error)
         else:
@@ -114,11 +113,18 @@ class Job:
         if not is_cancellation and not await _is_reported(failures, error):
             is_final = isinstance(outcome, TerminalError)
             await failures.report(error, None, failures.attempt, is_final)
-        # This acts only if the SDK writes a failure, as after a context manager's terminal error.
-        if ends_at_once:
-            is_due = self.has_on_failure and not rounds.cancellations
-            _end_job(failures.context, self.name + ON_FAILURE_SUFFIX if is_due else None)
+        self._prepare_end(failures.context)
         return error if terminal else outcome
+
+    def _ends_at_once(self, context: restate.Context) -> bool:
+        is_job = "retry" in self.options or self.has_on_failure
+        return is_job and _ENDS_JOBS_HEADER in context.request().attempt_headers
+
+    def _prepare_end(self, context: restate.Context) -> None:
+        """Acts only if the SDK writes a failure, which a context manager can always cause."""
+        if self._ends_at_once(context) and (rounds := rounds_of(context)) is not None:
+            is_due = self.has_on_failure and not rounds.cancellations
+            _end_job(context, self.name + ON_FAILURE_SUFFIX if is_due else None)
 
 
 def _end_job(context: restate.Context, on_failure: str | None) -> None:

@@ -10,7 +10,6 @@ from restate.serde import DefaultSerde
 
 from ._branches import MarkingSerde, watch
 from ._failures import failures_of
-from ._retries import RetryOptions
 
 
 class _Marks(DefaultSerde[Any]):
@@ -45,7 +44,7 @@ def run(context: restate.Context, name: str, action: Any, *args: Any, **options:
 def run_typed(
     context: restate.Context, name: str, action: Any, /, *args: Any, **options: Any
 ) -> object:
-    retries = [getattr(args[0], each) for each in RetryOptions.__annotations__ if args]
+    retries = [getattr(args[0], each) for each in ("max_attempts", "max_duration") if args]
     given, marks = args[0] if args else restate.RunOptions(), _Marks(name)
     args = (dataclasses.replace(given, serde=marks.replace(given.serde)), *args[1:])
     return _start(

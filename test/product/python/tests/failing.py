@@ -89,13 +89,13 @@ async def unbounded(ctx: stet.ObjectContext, data: bytes) -> Any:
 async def making_terminal() -> AsyncIterator[None]:
     try:
         yield
-    except KeyError as error:
-        raise stet.TerminalError("no row", 404) from error
+    finally:
+        raise stet.TerminalError("no row", 404)
 
 
 @account.handler(on_failure=mark_key, invocation_context_managers=[making_terminal])
 async def managed(ctx: stet.ObjectContext) -> None:
-    raise KeyError(ctx.key())
+    scene.script(ctx)
 
 
 @onboard.main(on_failure=mark_key, retry=stet.Retry(max_attempts=1))

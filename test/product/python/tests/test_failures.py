@@ -98,7 +98,17 @@ def test_a_run_with_an_unrecordable_result_is_not_repeated(stet_server: Server, 
     assert [step for step, _ in scene.sessions].count(place) == 1
 
 
-def test_on_failure_follows_an_error_that_became_terminal_outside(stet_server: Server) -> None:
+def test_a_run_with_only_its_own_delay_keeps_the_bound(stet_server: Server) -> None:
+    options = restate.RunOptions[None](initial_retry_interval=timedelta(seconds=1))
+    scene.script = lambda ctx: ctx.run_typed("typed", fail, options)
+
+    assert failure_of(stet_server, stet_server.send(job, [7])) == (500, MESSAGE)
+    assert len(scene.reports) == 3
+
+
+@pytest.mark.parametrize("script", [fail, id])
+def test_on_failure_follows_a_context_managers_error(stet_server: Server, script: Any) -> None:
+    scene.script = script
     call = stet_server.tenant("acme").send(managed, key="a")
 
     assert failure_of(stet_server, call) == (404, "no row")
