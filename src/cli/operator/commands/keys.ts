@@ -127,7 +127,8 @@ function destroyCommand(): Command {
     const { receipt: file } = run.options;
     await run.confirm(
       `Nobody can read any data of scope "${scope}" again: not on the nodes, and not in ` +
-        "snapshots. Its invocations fail, and it takes no calls any more. This cannot be taken " +
+        "snapshots. Its invocations fail, and it takes no calls any more. Unfinished calls of " +
+        "other scopes get a failure in place of a result from it. This cannot be taken " +
         "back. Check the spelling: a scope that never had data gets a receipt too.",
       scope,
     );
