@@ -78,7 +78,7 @@ test.each([
   peer = await (way[0] === "h2" ? startHttp2 : startHttp1)(() => {}, { secure: true });
   const { url } = await startProxy();
 
-  const failed = call("https://192.0.2.1:9080", url, ...way);
+  const failed = call("https://192.0.2.1:9080", url, way[0], way[1]);
 
   await expect(failed).rejects.toThrow(/192\.0\.2\.1 is not in the cert/);
 });

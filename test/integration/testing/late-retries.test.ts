@@ -98,8 +98,8 @@ test("a late retry gets a result that is still there", async () => {
 });
 
 test("a late retry of a refused send does not count as accepted", async () => {
-  const first = await (await post("send", "first", "0", "Busy")).json();
-  const stage = () => fetch(`${server.baseUrl()}/restate/invocation/${first.invocationId}/status`);
+  const id = (await post("send", "first", "0", "Busy")).headers.get("x-restate-id");
+  const stage = () => fetch(`${server.baseUrl()}/restate/invocation/${id}/status`);
   await expect.poll(async () => (await stage()).json()).toMatchObject({ stage: "started" });
   expect((await post("call", "refused", "0", "Busy")).status).toBe(409);
 
