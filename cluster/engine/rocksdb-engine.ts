@@ -53,7 +53,7 @@ export interface RocksDbOptions {
 const EMPTY = new Uint8Array(0);
 const WRITE_BUFFER_BYTES = 32 * 1024 * 1024;
 const BACKGROUND_JOBS_MAX = 2;
-/** A reader passes over its rows once, so a cache of blocks would only take 32 MiB. */
+/** A reader mostly passes over its rows once, so a cache of blocks is not worth its 32 MiB. */
 const READER_OPTIONS = { readOnly: true, blockCache: false, tableCacheIndexAndFilterBlocks: false };
 /**
  * Values of this size or more are written to separate blob files, which compaction does not copy.
