@@ -51,7 +51,8 @@ export function drainSchedulesCommand(): Command {
     for (const name of schedules) await awaitCalls(run, name, deadlineMs);
     run.report(
       { schedules },
-      "Their calls have ended. Register new or old code with --apply-rules",
+      'Their calls have ended, and "stet replay" checks those that they have started. ' +
+        "Register new or old code with --apply-rules",
     );
   });
 }
