@@ -182,6 +182,21 @@ describe.concurrent.each<Language>(["TypeScript", "Python"])("%s", (language) =>
   });
 });
 
+test.concurrent("Python drains beside a call that has lost its connection", async () => {
+  using worker = await WorkerProcess.start("Python", ["Lost", "library"], keys);
+  using balancer = await startBalancer(worker.port);
+  await register(balancer.port);
+  await send("Lost/linger", "long");
+  await until(() => worker.steps.includes("long"));
+  balancer.cutConnections();
+  await until(() => worker.steps.includes("cleans"));
+
+  worker.child.kill("SIGTERM");
+
+  expect(await worker.exitCode, worker.errors).toBe(0);
+  expect(worker.steps).toContain("clean");
+});
+
 test.concurrent("TypeScript names the calls that the program's own exit cuts off", async () => {
   const variables = { ...keys, OWN_HANDLER: "exit" };
   using worker = await WorkerProcess.start("TypeScript", ["Hasty", "library"], variables);

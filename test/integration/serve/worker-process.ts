@@ -1,7 +1,7 @@
 /** Workers as real processes, and a balancer of connections in front of them. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { type AddressInfo, connect, createServer } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { delimiter, join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,6 +9,7 @@ import { listeningAddresses } from "#fixtures/closed-service";
 import { findFreePorts } from "#fixtures/free-ports";
 
 const ROOT = join(import.meta.dirname, "../../..");
+const GOAWAY = Buffer.from(`00000807${"00".repeat(13)}`, "hex");
 const PROGRAMS = {
   TypeScript: [process.execPath, "worker.ts"],
   Python: [join(ROOT, ".build/python/tools/bin/python"), "worker.py"],
@@ -70,15 +71,21 @@ export class WorkerProcess {
 
 /** Like a Service of Kubernetes, it sends new connections to `target`, and leaves the others. */
 export async function startBalancer(target: number) {
+  const sockets: Socket[] = [];
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => {
     const options = { host: "127.0.0.1", allowHalfOpen: true, noDelay: true };
     const far = connect({ ...options, port: balancer.target });
+    sockets.push(far);
     near.pipe(far).pipe(near);
     near.on("error", () => far.destroy());
     far.on("error", () => near.destroy());
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
-  const balancer = { target, port, [Symbol.dispose]: () => void server.close() };
+  // A proxy of HTTP/2 that stops sends this frame, and closes.
+  const cutConnections = () => {
+    for (const socket of sockets.splice(0)) socket.end(GOAWAY);
+  };
+  const balancer = { target, port, cutConnections, [Symbol.dispose]: () => void server.close() };
   return balancer;
 }

@@ -46,6 +46,16 @@ async def hang(ctx: restate.Context, key: str) -> None:
 
 
 @service.handler()
+async def linger(ctx: restate.Context, key: str) -> None:
+    """It outlasts a lost connection, as code does that has something to clean up."""
+    try:
+        await ctx.run_typed("a", step, label=key, ms=2000)
+    finally:
+        await step("cleans", 2000)
+        await step("clean", 0)
+
+
+@service.handler()
 async def drift(ctx: restate.Context, key: str) -> None:
     await ctx.run_typed(str(time.monotonic()), step, label=key, ms=0)
     raise RuntimeError("out of stock")

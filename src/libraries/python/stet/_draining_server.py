@@ -149,9 +149,9 @@ class _Connection(TCPServer):
 
 
 def _go_away(connection: TCPServer) -> bool:
-    """Returns false for a connection that does not speak HTTP/2, or has not begun to."""
+    """Returns false for a connection that is closed, or does not speak HTTP/2 so far."""
     protocol = getattr(getattr(connection, "protocol", None), "protocol", None)
-    if not isinstance(protocol, H2Protocol):
+    if not isinstance(protocol, H2Protocol) or connection.writer.is_closing():
         return False
     # Some clients answer with a GOAWAY of their own, while their streams are still open.
     protocol.connection._frame_dispatch_table[GoAwayFrame] = lambda _: ([], [])
