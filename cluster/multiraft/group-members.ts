@@ -16,7 +16,7 @@ export class GroupMembers {
   readonly #downAtMs = new Map<number, number>();
   #confState: ConfState = EMPTY_CONF_STATE;
   #peers: readonly number[] = [];
-  #isMember = false;
+  #isVoter = false;
   /**
    * Node ids by replica id, learned from incoming messages, for replicas that this node cannot look
    * up yet.
@@ -37,16 +37,16 @@ export class GroupMembers {
     return this.#peers;
   }
 
-  /** True if this replica is a member of the group. */
-  get isMember(): boolean {
-    return this.#isMember;
+  /** True if this replica is a member of the group, and no learner. */
+  get isVoter(): boolean {
+    return this.#isVoter;
   }
 
   set(confState: ConfState): void {
     const { voters, votersOutgoing, learners } = confState;
     const all = new Set([...voters, ...votersOutgoing, ...learners]);
     this.#confState = confState;
-    this.#isMember = all.delete(this.#replicaId);
+    this.#isVoter = all.delete(this.#replicaId) && !learners.includes(this.#replicaId);
     this.#peers = [...all];
     for (const id of this.#downAtMs.keys()) if (!all.has(id)) this.#downAtMs.delete(id);
   }

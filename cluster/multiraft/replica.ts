@@ -121,14 +121,14 @@ export class Replica implements PartitionLog {
     return this.#isStopped;
   }
 
-  /** True if the replica needs no ticks: it is a sole leader, in an idle group, or not a member. */
+  /** True if the replica needs no ticks: it is a sole leader, in an idle group, or not a voter. */
   get isQuiescent(): boolean {
     const { node, applier } = this.#parts ?? {};
     if (this.#isStopped || node === undefined || applier === undefined) return true;
     if (!this.#reads.isEmpty || !this.#proposals.isEmpty || applier.isWaiting) return false;
     if (this.#quiescence.isResting) return true;
-    // A non-member still needs ticks while it honours a leader's lease, so that the lease expires.
-    if (!this.#members.isMember) return node.role === "follower" && !node.isInLease;
+    // A non-voter still needs ticks while it honours a leader's lease, so that the lease expires.
+    if (!this.#members.isVoter) return node.role === "follower" && !node.isInLease;
     return this.#members.peers.length === 0 && node.role === "leader";
   }
 

@@ -386,6 +386,23 @@ describe("rest", () => {
     expectSame();
   });
 
+  test("returns to a learner that was woken alone", async () => {
+    await startCluster({ nodeIds: [...VOTERS, 4] });
+    await fill(0, 20, VOTERS);
+    cluster.joinReplica(GROUP, LATE, 4);
+    await change([{ kind: "add-learner", nodeId: LATE }]);
+    await world.runFor(5_000);
+    const learner = cluster.replica(GROUP, 4);
+
+    learner.peerUp(1);
+
+    expect(learner.isQuiescent).toBe(false);
+    await world.runFor(10_000);
+    expect(learner.isQuiescent).toBe(true);
+    await fill(20, 20);
+    expectSame();
+  });
+
   test("lasts where answers take longer than a tick: nobody misses the leader", async () => {
     await startCluster();
     cluster.network.faults.delayMs = [55, 90];
