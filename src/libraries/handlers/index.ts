@@ -6,7 +6,6 @@ export {
   type InvocationHandle,
   type InvocationId,
   InvocationIdParser,
-  PauseError,
   RestatePromise,
   RetryableError,
   type RetryPolicy,
@@ -38,6 +37,7 @@ export type { Indexed, ListOptions, ValuesOf } from "./lists.ts";
 export { handlerMetadata, metadata } from "./metadata.ts";
 export type { Failure } from "./on-failure.ts";
 export type { IndexValues } from "./paths.ts";
+export { PauseError } from "./pause-error.ts";
 export { LimitError } from "./permits.ts";
 export { ProviderError } from "./provider-errors.ts";
 export type { ProviderErrorKind } from "./provider-table.ts";

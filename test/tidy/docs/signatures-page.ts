@@ -170,6 +170,7 @@ function isComputed(node: Node): boolean {
 
 /** Gives each member a line if one is a method, and puts any other declaration on one line. */
 function printDeclaration(node: Node, names: Node[]): string {
+  if (is.isVariableDeclaration(node)) return `const ${node.getText().split(" = ")[0]}`;
   const hasMembers = is.isInterfaceDeclaration(node) || is.isClassDeclaration(node);
   const members: Node[] = hasMembers ? [...node.members] : [];
   const text = compact(printNode(node, names));
