@@ -105,7 +105,7 @@ export async function compareReplicas(
   if (behind.length > 0) {
     return `partition ${partitionId}: applied ${indexes.join()} on ${holders.map(({ name }) => name)}`;
   }
-  const digests = await Promise.all(
+  const reading = Promise.all(
     holders.map(async ({ host, run }) => {
       await host?.flush();
       const engine = run?.store;
@@ -117,8 +117,15 @@ export async function compareReplicas(
       });
     }),
   );
+  const digests = await Promise.race([reading, ...holders.map(whenEnded)]);
+  if (digests === undefined) return `partition ${partitionId}: a node has ended meanwhile`;
   if (new Set(digests).size <= 1) return undefined;
   return `partition ${partitionId}: digests ${digests.join()} at ${highest}`;
+}
+
+/** A node that ends answers nothing that it was asked. */
+function whenEnded(server: SimServer | undefined): Promise<undefined> {
+  return new Promise((end) => server?.run?.waiting.add(() => end(undefined)));
 }
 
 /** Compares digests as `partitions verify` does. Returns any verdict but `equal`. */
@@ -129,9 +136,7 @@ export async function verifyReplicas(
   const leader = leaderOf(servers, partitionId);
   const placed = leader?.cluster?.table.partitions.find((each) => each.partitionId === partitionId);
   if (placed?.replicas.length === 1) return undefined;
-  // The leader's process may end before it has a verdict.
-  const ended = new Promise<undefined>((end) => leader?.run?.waiting.add(() => end(undefined)));
-  const verdict = await Promise.race([leader?.host?.checkDigest(partitionId), ended]);
+  const verdict = await Promise.race([leader?.host?.checkDigest(partitionId), whenEnded(leader)]);
   if (verdict?.kind === "equal") return undefined;
   return `partition ${partitionId}: the verdict is ${JSON.stringify(verdict)}`;
 }
