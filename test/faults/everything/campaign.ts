@@ -154,16 +154,13 @@ export class Campaign {
   async books(...flags: string[]): Promise<Books> {
     const sql = `SELECT id, target, status FROM sys_invocation
       WHERE target_service_name IN ('Teller', 'Bank', 'Account') AND status != 'completed' LIMIT 3`;
-    let quietLooks = 0;
-    // One look can miss a call on its way between two partitions.
-    await until(
-      async () => {
-        const open = await this.parts.machines.json<unknown[]>("sql", sql, ...flags);
-        quietLooks = open.length === 0 ? quietLooks + 1 : 0;
-        return quietLooks < 2 && `invocations do not end: ${JSON.stringify(open)}`;
-      },
-      { pauseMs: 1_000 },
-    );
+    const look = async () => {
+      const open = await this.parts.machines.json<unknown[]>("sql", sql, ...flags);
+      return open.length > 0 && `invocations do not end: ${JSON.stringify(open)}`;
+    };
+    // One look can miss a call on its way between two partitions. The first may take minutes, since
+    // it builds the SQL index.
+    await until(async () => (await look()) || sleep(1_000).then(look), { pauseMs: 1_000 });
     const taken = await this.values<Runs>("Teller", ...flags);
     return { taken, balances: await this.values<number>("Account", ...flags) };
   }
