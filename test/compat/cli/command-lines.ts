@@ -16,7 +16,6 @@ const WAITING = "Stet says how many wait for a key, which the original does not 
 const REACHED = "Stet says more about what may be wrong";
 const TRIED = "the original forgets on which deployment an invocation has failed";
 const ATTEMPTS = "the original sometimes takes two attempts until a handler waits";
-const EMPTIED = "the original may still list a queue whose last invocation was purged";
 const ENDED = "names no invocations that have ended";
 
 /** In an order in which each finds what it needs; reads come before changes. */
@@ -84,7 +83,7 @@ export const COMMAND_LINES: readonly CommandLine[] = [
   { words: "rules set * --unlimited" },
   { words: "rules delete * -y" },
   { words: "rules delete nope/* -y" },
-  { words: "vqueues list", differs: EMPTIED },
+  { words: "vqueues list" },
   { words: "vqueues describe {queue}", differs: ATTEMPTS },
   { words: "kafka-clusters list" },
   { words: "kafka-clusters create -y none bootstrap.servers={broker}" },
