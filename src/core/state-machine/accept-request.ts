@@ -55,6 +55,11 @@ export function acceptRequest(
   { sink, sender, submission, isExpiry }: Requester,
 ): Acceptance | undefined {
   const existing = turn.state.invocations.get(request.id);
+  if (existing !== undefined && isKeyOfOtherOwner(request, existing.metadata)) {
+    refuseTakenKey(turn, request, { existing, sink: sink ?? sender });
+    skipDuplicateRecord(turn, request);
+    return undefined;
+  }
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
   // A retry of a refused request normally gets the stored refusal. An ingested record is admitted
   // anew instead, since its sender would take the "duplicate" reply for an acknowledgement.
@@ -64,11 +69,6 @@ export function acceptRequest(
     // the new request.
     purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
-    if (isKeyOfOtherOwner(request, existing.metadata)) {
-      refuseTakenKey(turn, request, { existing, sink: sink ?? sender });
-      skipDuplicateRecord(turn, request);
-      return undefined;
-    }
     if (!isOwn) rememberJoinedRequest(turn, request.id, submission);
     skipDuplicateRecord(turn, request);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });

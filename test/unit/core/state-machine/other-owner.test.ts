@@ -12,6 +12,7 @@ import {
   KEY_TAKEN_MESSAGE,
 } from "#core/model/security/tenant-of-call";
 import type { Effect } from "#core/state-machine/index";
+import { limitRule } from "#fixtures/limit-partitions";
 import { TestPartition } from "#fixtures/partition";
 import {
   callOf,
@@ -180,6 +181,26 @@ test.each(PAIRS)("the result of %s is kept from a send of %s", async (own, other
   expect(await partition.status(CHARGE)).toBe("completed");
   expect(await lastEntry(partition, OWNER)).toContain("receipt");
   expect(await lastEntry(partition, OTHER)).toContain("not found");
+});
+
+test.each(PAIRS)("a refused call of %s leaves its key free, but not for %s", async (own, other) => {
+  const partition = await TestPartition.open(undefined, undefined, () => true);
+  const send = (sequence: number, tenant: string | undefined) => {
+    const flow = { limit: "model", cost: [], tenant };
+    const asked = request(CHARGE, { idempotencyKey: "key", retention: KEPT, flow });
+    const message = { kind: "invoke", request: asked, sink: undefined } as const;
+    return partition.apply({ kind: "deliver", producer: 40, items: [{ sequence, message }] });
+  };
+  const closed = limitRule("model", { concurrency: 0, maxWaiting: 0 });
+  await partition.apply({ kind: "update-rules", rules: [closed] });
+  await send(1, own);
+  await partition.apply({ kind: "update-rules", rules: [] });
+
+  await send(2, other);
+
+  expect(await partition.status(CHARGE)).toBe("completed");
+  await send(3, own);
+  expect(await partition.status(CHARGE)).toBe("invoked");
 });
 
 test.each(["flush", "crash", "purge"])("a refusal keeps an ended journal: %s", async (event) => {
