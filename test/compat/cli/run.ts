@@ -18,7 +18,7 @@ import { explainUsage, readFlags } from "../../fixtures/usage-error.ts";
 import { listen } from "../conformance/support/serving/listen.ts";
 import { COMMAND_LINES, type CommandLine } from "./command-lines.ts";
 import { comparable, difference, namedIn, type Print } from "./prints.ts";
-import { prepare, type Scene } from "./scene.ts";
+import { hasSharedQueue, prepare, type Scene } from "./scene.ts";
 import { serve } from "./services.ts";
 
 const HELP = `Usage: node test/compat/cli/run.ts [--filter TEXT] [--verbose]
@@ -30,6 +30,7 @@ const HELP = `Usage: node test/compat/cli/run.ts [--filter TEXT] [--verbose]
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const OURS = join(ROOT, "src", "cli", "launcher.js");
 const DEADLINE_MS = 60_000;
+const SCENES_MAX = 5;
 const SETTINGS = { DEFAULT_NUM_PARTITIONS: "2", WORKER__CLEANUP_INTERVAL: "3s" };
 /** Well-formed ids that nobody gave out. */
 const UNKNOWN = {
@@ -84,21 +85,25 @@ async function runColumn(
   addresses: Readonly<Record<string, string>>,
   lines: readonly CommandLine[],
 ): Promise<Column> {
-  const node = await NodeProcess.start({ target, name: "node-1", settings: SETTINGS });
-  const home = mkdtempSync(join(tmpdir(), "cli-compat-"));
-  try {
-    const scene = {
-      ...UNKNOWN,
-      ...addresses,
-      ...(await prepare(node, addresses["uri"] ?? "")),
-    };
-    const prints: Print[] = [];
-    for (const line of lines) prints.push(await runLine(program, line, { node, home, scene }));
-    return { scene, prints };
-  } finally {
-    await node.dispose();
-    rmSync(home, { recursive: true, force: true });
+  for (let count = 0; count < SCENES_MAX; count++) {
+    const node = await NodeProcess.start({ target, name: "node-1", settings: SETTINGS });
+    const home = mkdtempSync(join(tmpdir(), "cli-compat-"));
+    try {
+      const scene = {
+        ...UNKNOWN,
+        ...addresses,
+        ...(await prepare(node, addresses["uri"] ?? "")),
+      };
+      if (await hasSharedQueue(node)) continue;
+      const prints: Print[] = [];
+      for (const line of lines) prints.push(await runLine(program, line, { node, home, scene }));
+      return { scene, prints };
+    } finally {
+      await node.dispose();
+      rmSync(home, { recursive: true, force: true });
+    }
   }
+  throw new Error(`${target} has put two calls into one queue in each of ${SCENES_MAX} scenes`);
 }
 
 interface Place {

@@ -46,6 +46,15 @@ export async function prepare({ ingress, admin }: Origins, uri: string): Promise
   return { ...scene, queue: queue?.["id"] ?? "none" };
 }
 
+/** Both servers draw a service's queue for each call, so two calls share one in a few scenes. */
+export async function hasSharedQueue({ admin }: Origins): Promise<boolean> {
+  const rows = await ask(
+    admin,
+    "SELECT vqueue_id FROM sys_invocation WHERE target_service_name = 'Mailer'",
+  );
+  return new Set(rows.map((row) => row["vqueue_id"])).size < rows.length;
+}
+
 /** Posts JSON and reads the answer. */
 async function send(url: string, body: unknown): Promise<Record<string, unknown>> {
   const isEmpty = body === null;
