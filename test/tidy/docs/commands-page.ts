@@ -75,14 +75,27 @@ export function commandsPage(): string {
 
 function printTop(command: Command): string {
   const isGroup = command.createHelp().visibleCommands(command).length > 0;
+  if (!isGroup) return printSingle(command);
   const description = wrap(sentence(capitalized(descriptionOf(command))));
-  const parts = [`## stet ${command.name()}`, ...(isGroup ? [description] : [])];
+  const parts = [`## stet ${command.name()}`, description];
   return [...parts, ...leavesOf(command, `stet ${command.name()}`)].join("\n\n");
+}
+
+/** A command without subcommands needs no table. */
+function printSingle(command: Command): string {
+  const path = `stet ${command.name()}`;
+  const [usage, does = "", options] = rowOf(command, path);
+  return [
+    `## ${path}`,
+    ...(command.registeredArguments.length > 0 ? [usage] : []),
+    wrap(sentence(capitalized(does))),
+    ...(options === "" ? [] : [wrap(`Options: ${options}`)]),
+  ].join("\n\n");
 }
 
 function leavesOf(command: Command, path: string): string[] {
   const inner = command.createHelp().visibleCommands(command);
-  const own = command.registeredArguments.length > 0 || inner.length === 0;
+  const own = command.registeredArguments.length > 0;
   const rows = own ? [rowOf(command, path)] : [];
   const nested = inner.flatMap((each) => {
     const words = `${path} ${each.name()}`;

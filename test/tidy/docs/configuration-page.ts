@@ -32,7 +32,10 @@ abort-timeout = "15m"
 - Variables may begin with \`RESTATE_\` instead of \`STET_\`. If two spellings give a key different
   values, the node warns and names the one that it uses: \`STET_\` wins.
 - The defaults of a package are [presets](../deploy/README.md#your-settings-and-those-of-a-package),
-  which every setting overrides.`;
+  which every setting overrides.
+
+Each entry ends with the key's variable and flag, the values that it takes, and its default if it
+has one.`;
 
 /** What most people change, with the reason. */
 const FIRST_KEYS: readonly (readonly [key: string, why: string])[] = [
@@ -92,9 +95,23 @@ export function configurationPage(): string {
 function firstKeys(): string {
   const rows = FIRST_KEYS.map(([key, why]) => {
     if (!KNOWN_KEYS.has(key)) throw new Error(`There is no key ${key}`);
-    return [`[${key}](#${key.replaceAll(".", "")})`, why];
+    return [linkTo(key), why];
   });
   return `## The ten that matter most\n\n${table(["key", "decides"], rows)}`;
+}
+
+function linkTo(key: string): string {
+  return `[${key}](#${key.replaceAll(".", "")})`;
+}
+
+/** A shorter description is repeated, since a link would not be quicker to read. */
+const REPEATED_LENGTH_MAX = 100;
+
+function meaningOf(key: string, description: string): string {
+  const first = [...KNOWN_KEYS.values()].find((other) => other.description === description);
+  return first === undefined || first.key === key || description.length <= REPEATED_LENGTH_MAX
+    ? wrap(sentence(description))
+    : `Like ${linkTo(first.key)}, for this section.`;
 }
 
 function printKey({ key, accepted, description }: KnownKey): string {
@@ -103,16 +120,16 @@ function printKey({ key, accepted, description }: KnownKey): string {
     ...[...WELL_KNOWN_VARIABLES].filter(([, other]) => other === key).map(([name]) => name),
   ];
   const flag = SERVER_FLAGS.find((candidate) => candidate.key === key);
+  const names = [...variables, ...(flag === undefined ? [] : [flag.syntax])];
+  const value = defaultOf(key);
   const facts = [
-    `- default: ${defaultOf(key)}`,
-    `- takes ${accepted}`,
-    `- variable: ${variables.map((name) => `\`${name}\``).join(", ")}`,
-    ...(flag === undefined ? [] : [`- flag: \`${flag.syntax}\``]),
+    wrap(`${names.map((name) => `\`${name}\``).join(", ")}: ${accepted}.`),
+    ...(value === undefined ? [] : [`Default: ${value}.`]),
   ];
-  return `### ${key}\n\n${wrap(sentence(description))}\n\n${facts.join("\n")}`;
+  return `### ${key}\n\n${meaningOf(key, description)}\n\n${facts.join("\n")}`;
 }
 
-function defaultOf(key: string): string {
+function defaultOf(key: string): string | undefined {
   if (key === "node-name") return "the name of the only data in `base-dir`, or the host name";
   const { port = "node", name = "" } = LISTENER_KEY.exec(key)?.groups ?? {};
   if (port !== "node" && INHERITED_LISTENER_KEYS.some((inherited) => inherited === name)) {
@@ -122,7 +139,7 @@ function defaultOf(key: string): string {
   for (const part of key.split(".")) value = (value as Record<string, unknown> | undefined)?.[part];
   value ??= listenerDefault(port as keyof typeof DEFAULT_PORT_NUMBERS, name);
   return value === undefined
-    ? "none"
+    ? undefined
     : `\`${typeof value === "string" ? value : JSON.stringify(value)}\``;
 }
 

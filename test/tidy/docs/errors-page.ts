@@ -56,7 +56,7 @@ An error has a code, a message with details and, in answers to requests, a statu
 - Calls over HTTP (port 8080) get the status, which is also the \`code\` in the body:
   \`{"code": 404, "message": "…", "source": "ingress"}\`. If the source is \`invocation\`, the error
   comes from the handler.
-- Calls over gRPC get a gRPC status, and the code as \`reason\` in its details.
+- Calls over gRPC get a [gRPC status](#by-status), and the code as \`reason\` in its details.
 - The admin API (port 9070) answers with the status and \`{"message": "…", "restate_code": null}\`;
   some errors have a code of Restate there. The header \`stet-error\` has the code.
   For a malformed field of the body, \`stet-error-details\` has \`reason=…\`, encoded like a form.
@@ -71,6 +71,7 @@ export function errorsPage(): string {
   return [
     INTRODUCTION,
     "## By status",
+    "The gRPC status in parentheses applies unless the error's entry names another.",
     byStatus(),
     ...ANSWERS.flatMap((group) => printGroup(group, statusesOf)),
     ...FOR_OPERATORS.flatMap((group) => printGroup(group, () => "")),
@@ -83,18 +84,33 @@ export function errorsPage(): string {
   ].join("\n\n");
 }
 
+const BY_STATUS = Map.groupBy(
+  ANSWERS.flatMap(([, group]) => Object.entries(group)),
+  ([, { status }]) => status,
+);
+
 /** For callers who know the status, and not the code. */
 function byStatus(): string {
-  const errors = ANSWERS.flatMap(([, group]) => Object.entries(group));
-  const statuses = Map.groupBy(errors, ([, { status }]) => status);
-  return [...statuses]
+  return [...BY_STATUS]
     .sort(([left], [right]) => left - right)
-    .map(([status, same]) => `- ${status}: ${wrap(same.map(([code]) => code).join(", "), "  ")}`)
+    .map(([status, same]) => {
+      const codes = same.map(([code]) => code).join(", ");
+      const grpc = usualGrpc(status);
+      const title = grpc === undefined ? status : `${status} (${grpc})`;
+      return `- ${wrap(`${title}: ${codes}`, "  ")}`;
+    })
     .join("\n");
 }
 
+/** Returns the gRPC status that more than half of the errors with an HTTP status have. */
+function usualGrpc(status: ErrorDefinition["status"]): string | undefined {
+  const errors = BY_STATUS.get(status) ?? [];
+  const byGrpc = Map.groupBy(errors, ([, { grpc }]) => grpc);
+  return [...byGrpc].find(([, same]) => same.length > errors.length / 2)?.[0];
+}
+
 function statusesOf({ status, grpc }: ErrorDefinition): string {
-  return `Status ${status}, in gRPC ${grpc}`;
+  return grpc === usualGrpc(status) ? `Status ${status}` : `Status ${status}, in gRPC ${grpc}`;
 }
 
 function printGroup(

@@ -38,16 +38,12 @@ export const FLOW_CONTROL: readonly Limit[] = [
     "the rule is refused",
   ],
   ["weight", ["src/core/model/flow/flow-settings.ts", "WEIGHT_MAX"], "the rule is refused"],
-  [
-    "parts of a limit",
-    ["src/core/model/flow/flow-metadata.ts", "LIMIT_COMPONENTS_MAX"],
-    "it is refused",
-  ],
-  ["units in a cost", ["src/core/model/flow/flow-metadata.ts", "COST_UNITS_MAX"], "it is refused"],
+  ["parts of a limit", ["src/core/model/flow/flow-metadata.ts", "LIMIT_COMPONENTS_MAX"], "refused"],
+  ["units in a cost", ["src/core/model/flow/flow-metadata.ts", "COST_UNITS_MAX"], "refused"],
   [
     "characters of a template",
     ["src/core/model/flow/call-template.ts", "TEMPLATE_LENGTH_MAX"],
-    "it is refused",
+    "refused",
   ],
   [
     "permits of one invocation at a time",

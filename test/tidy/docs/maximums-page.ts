@@ -286,7 +286,7 @@ const ADMIN: readonly Limit[] = [
     ["src/platform/listener/body-throttle.ts", "ANONYMOUS_WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
-  ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
+  ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "refused"],
   [
     "what a search looks at, of each input and result",
     ["src/runtime/partition/sql-index-feed/index-rows.ts", "SEARCHED_PAYLOAD_BYTES_MAX"],
@@ -300,7 +300,7 @@ const ADMIN: readonly Limit[] = [
   [
     "inputs that the filter word `about:` reads",
     ["src/api/admin/views/filter-by-fields.ts", "CANDIDATES_MAX"],
-    "it is refused",
+    "refused",
   ],
   [
     "rows that a query reads without the index",
@@ -495,17 +495,13 @@ const [LISTS, QUERY, SCAN] = ["object-lists", "read-query", "list-inspector"].ma
 ) as [string, string, string];
 
 const OBJECT_LISTS: readonly Limit[] = [
-  [
-    "fields of an index",
-    ["src/core/model/json/about-fields.ts", "ABOUT_FIELDS_MAX"],
-    "it is refused",
-  ],
+  ["fields of an index", ["src/core/model/json/about-fields.ts", "ABOUT_FIELDS_MAX"], "refused"],
   [
     "characters of a text in an index",
     ["src/core/model/services/object-settings.ts", "INDEX_TEXT_LENGTH_MAX"],
     "a hash replaces the rest",
   ],
-  ["a query", [QUERY, "LIST_QUERY_BYTES_MAX"], "it is refused"],
+  ["a query", [QUERY, "LIST_QUERY_BYTES_MAX"], "refused"],
   ["objects in a page", [QUERY, "PAGE_MAX"], "INVALID_ARGUMENT"],
   [
     "characters of their keys and values",

@@ -44,6 +44,9 @@ A *partition* is a part of all keys. Several nodes have a *replica* of it, and o
 cluster have one as well. The leader *proposes* a record to the group. The record is *committed*
 when enough replicas have it on disk, and then *applied*.`;
 
+const ENGINE = `A name after the colon is the statistic or property of RocksDB that the metric
+shows. These metrics have the label \`db\`, besides any that the entry names.`;
+
 /** Who declares what, in the order of the page. */
 const GROUPS: readonly (readonly [
   title: string,
@@ -74,12 +77,20 @@ export function metricsPage(): string {
   const groups = GROUPS.flatMap(([title, declare]) => {
     const registry = new MetricRegistry({});
     declare(registry);
-    return [`## ${title}`, registry.families.map(printFamily).join("\n")];
+    const list = registry.families.map(printFamily).join("\n");
+    return [`## ${title}`, ...(declare === storageFamilies ? [ENGINE] : []), list];
   });
   return [INTRODUCTION, ...groups].join("\n\n");
 }
 
 function printFamily({ name, type, labels, help }: FamilyDescription): string {
-  const printedLabels = labels.length === 0 ? "" : `, by ${labels.join(", ")}`;
-  return `- \`${name}\` (${type}${printedLabels})\\\n  ${wrap(help, "  ")}`;
+  const head = (shown: readonly string[]): string =>
+    `- \`${name}\` (${type}${shown.length === 0 ? "" : `, by ${shown.join(", ")}`})`;
+  const statistic = /^RocksDB: (\S+)\.$/.exec(help)?.[1];
+  if (statistic !== undefined && labels.includes("db")) {
+    return `${head(labels.filter((label) => label !== "db"))}: ${statistic}`;
+  }
+  // The introduction says what histograms are for.
+  const meaning = help.replace(" Histogram, to be added up over nodes.", "");
+  return `${head(labels)}\\\n  ${wrap(meaning, "  ")}`;
 }

@@ -7,7 +7,7 @@ const SCHEMA = "src/runtime/schema";
 const ADMIN = "src/api/admin";
 const ROUTES = "src/api/admin/routes";
 const FILTER = "src/core/filter-words/parse-filter.ts";
-const REFUSED = "it is refused";
+const REFUSED = "refused";
 const FULL = "REGISTRY_FULL";
 const BUSY = "TOO_MANY_REQUESTS";
 

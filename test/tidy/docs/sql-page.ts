@@ -55,11 +55,9 @@ minutes has to wait before its next query, or gets status 429.
 
 Between queries, the index keeps no more than
 [its own budget](configuration.md#adminquery-engineindex-memory-size) in memory, and the rest on
-disk. After 30 seconds without use, it keeps a third of the budget. That budget bounds only the
-cached part of the index. On top come 140 MiB for the process itself, and up to 300 MiB while it
-builds or updates the index: with the default of 96 MiB, expect
-peaks of 500 MiB without any query. The peak of a first build can be
-higher beyond
+disk. After 30 seconds without use, it keeps a third of the budget. On top of that cache come
+140 MiB for the process itself, and up to 300 MiB while it builds or updates the index: with the
+default of 96 MiB, expect peaks of 500 MiB without any query. A first build can peak higher beyond
 [2 million](reference/sizing.md#an-aged-cluster).
 In a container, the process also ends whenever it takes more than the nodes leave of the memory
 limit. The next query starts it again.
@@ -69,7 +67,7 @@ column names. Stet refuses features that it lacks, such as structures and maps, 
 have 24 hours and times are in UTC.
 
 Tables are in the schema \`public\`; \`SHOW TABLES\`, \`DESCRIBE sys_invocation\` and \`EXPLAIN\`
-work as well.`;
+work as well. The column \`partition_key\` is the number that determines a row's partition.`;
 
 const TYPES: Readonly<Record<ColumnType, string>> = {
   text: "text",
@@ -88,13 +86,42 @@ export function sqlPage(): string {
   return [INTRODUCTION, ...[...TABLES.values()].map(printTable)].join("\n\n");
 }
 
+type Column = AnyTable["columns"][number];
+
+/** Tables that repeat many columns of another, which alone describes them. */
+const BASE_TABLES: Readonly<Record<string, string>> = {
+  sys_invocation_status: "sys_invocation",
+  sys_invocation_state: "sys_invocation",
+  sys_rule_limits: "sys_rules",
+  sys_vqueue_entry_status: "sys_vqueues",
+};
+
 function printTable({ name, description, columns, pushed }: AnyTable): string {
   const keys = Object.values(pushed).map((column) => `\`${column}\``);
   const advice = keys.length === 0 ? "" : ` Fast filters: ${keys.join(", ")}.`;
-  const rows = columns.map((column) => [column.name, TYPES[column.type], column.description]);
+  const byLabel = Map.groupBy(columns, (column) => labelOf(column, name));
+  const lists = [...byLabel]
+    .filter(([label]) => label !== undefined)
+    .map(([label, same]) => wrap(`${label} ${same.map((each) => `\`${each.name}\``).join(", ")}.`));
   return [
     `## ${name}`,
     wrap(`${sentence(description)}${advice}`),
-    table(["column", "type", "meaning"], rows),
+    table(["column", "type", "meaning"], (byLabel.get(undefined) ?? []).map(rowOf)),
+    ...(lists.length === 0 ? [] : [lists.join("\n")]),
   ].join("\n\n");
+}
+
+function rowOf({ name, type, description }: Column): string[] {
+  return [name, TYPES[type], description];
+}
+
+/** Returns the words that introduce a column below the table, if it needs no row of its own. */
+function labelOf(column: Column, tableName: string): string | undefined {
+  if (column.name === "partition_key") return "It also has";
+  const base = TABLES.get(BASE_TABLES[tableName] ?? "");
+  if (base?.columns.some((other) => rowOf(other).join() === rowOf(column).join())) {
+    return `It shares these columns with [${base.name}](#${base.name}):`;
+  }
+  const isUnused = /^Always (?:null|0)$/.test(column.description);
+  return isUnused ? `${column.description} (${TYPES[column.type]}):` : undefined;
 }
