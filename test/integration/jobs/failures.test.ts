@@ -447,6 +447,27 @@ test("until the upgrade is finished, a job with onFailure does not start", async
   expect([seen, logged.join()]).toEqual([[], expect.stringContaining("finish-upgrade")]);
 });
 
+const download = () => {
+  see("paid");
+  return "x".repeat(34e6);
+};
+
+test.each<[string, string, typeof script]>([
+  ["step", "plain", (context) => context.step("download", download)],
+  ["bounded step", "cut", (context) => context.step("download", download)],
+  ["job", "plain", async () => download()],
+])("a %s whose result is too large is paused, and is not paid again", async (_, name, given) => {
+  script = given;
+
+  const sent = await fetch(`${server.baseUrl()}/Jobs/${name}/send`, { method: "POST" });
+  await server.time.advance("3s");
+
+  const status = await client()
+    .invocation((await sent.json()) as { invocationId: string })
+    .status();
+  expect([status.paused, ...seen]).toEqual([true, "paid"]);
+});
+
 test("everyCrash finds what a job does outside steps before it fails", async () => {
   script = () => {
     see("mail");
