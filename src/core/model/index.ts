@@ -262,6 +262,7 @@ export { DecryptedContentCaches, type IsScopeKeyDestroyed } from "./security/con
 export type { EncryptionContext } from "./security/encrypted-form.ts";
 export {
   COMPRESSED_KIND_BIT,
+  DESTROYED_TEXT,
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
   ENCRYPTED_MARK_BYTES,

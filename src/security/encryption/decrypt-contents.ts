@@ -3,6 +3,7 @@ import { hasCode, type ServerError } from "#core/errors/index";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
+  DESTROYED_TEXT,
   DUE_TIME_HEADER,
   decodeInput,
   decodeNotification,
@@ -29,7 +30,6 @@ import type { Encryptor } from "./encryptor.ts";
 import { type ContentTransform, transformContents } from "./message-contents.ts";
 
 /** The texts that are shown in place of contents that cannot be read. */
-const LOST = "(encrypted, and its key was destroyed)";
 const DAMAGED = "(encrypted, and damaged)";
 const CUT = "(encrypted, and too long)";
 /**
@@ -44,7 +44,7 @@ const FAILED_CALL = new RegExp(
  * than caching them all.
  */
 const SHORT_INPUT_BYTES = 1_024;
-const LOST_VALUE = new TextEncoder().encode(JSON.stringify(LOST));
+const LOST_VALUE = new TextEncoder().encode(JSON.stringify(DESTROYED_TEXT));
 const LOST_INPUT = encodeInput([], LOST_VALUE);
 
 /** Decrypts contents. Those whose key was destroyed are replaced by a note. */
@@ -75,7 +75,7 @@ export class ContentDecryptor {
       return this.#encryptor.decryptText(text);
     } catch (error) {
       if (hasCode(error, "SEALED_DATA_DAMAGED")) return DAMAGED;
-      if (hasCode(error, "KEY_DESTROYED")) return LOST;
+      if (hasCode(error, "KEY_DESTROYED")) return DESTROYED_TEXT;
       throw error;
     }
   }

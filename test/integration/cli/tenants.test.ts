@@ -232,7 +232,10 @@ test("the promises of a workflow stay while it has a run", async () => {
 });
 
 test("a tenant can be erased after its key was destroyed", async () => {
+  const exporting = `scopes export two ${join(folder, "destroyed.jsonl")} --force`;
+  expect((await attempt(exporting)).noted).not.toContain("Warning");
   await stet("keys destroy two --yes");
+  expect((await attempt(exporting)).noted).toContain("its key was destroyed");
   expect(await countsOf("two")).toMatchObject({ state_values: 1, streams: 1, schedules: 1 });
 
   await stet("scopes erase two -y");
@@ -254,4 +257,6 @@ test("a token that sees only a part neither erases nor exports as if it were all
     exitCode: 0,
     noted: expect.stringContaining("only what is within them"),
   });
+  const other = await attempt(`scopes export big ${join(folder, "hidden.jsonl")}`, limited);
+  expect(other.noted).toContain("no data within the limits of this token");
 });

@@ -2,6 +2,7 @@
 import type { Command } from "commander";
 import { printJson, reformatJson } from "#base/json-text";
 import type { PayloadPage } from "#core/api-types/views";
+import { DESTROYED_TEXT } from "#core/model/index";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { notFound, OperatorError } from "../../operator/operator-error.ts";
 import { payloadJsonFields } from "../calls/payloads.ts";
@@ -40,9 +41,13 @@ export function exportScopeCommand(): Command {
     await run.client.query("SELECT value FROM state LIMIT 0");
     const isLimited = await hasRestrictedToken(run.client);
     const file = new ExportFile(path, run.options.force === true);
+    const exported = new ScopeExport(run, scope, file);
     try {
-      await new ScopeExport(run, scope, file).write();
-      if (Object.keys(file.counts).length === 0) throw notFound(`The scope ${scope} has no data`);
+      await exported.write();
+      if (Object.keys(file.counts).length === 0) {
+        const reach = isLimited ? " within the limits of this token" : "";
+        throw notFound(`The scope ${scope} has no data${reach}`);
+      }
       file.finish();
     } finally {
       file.discard();
@@ -52,10 +57,13 @@ export function exportScopeCommand(): Command {
     const text = () => `${renderScopeCounts(run, counts)}\nWrote the scope ${scope} to ${path}`;
     run.report({ scope, file: path, counts, is_limited: isLimited }, text);
     if (isLimited) run.note("This token has limits: the file has only what is within them");
+    if (exported.hasDestroyedValues)
+      run.terminal.note(`Warning: in place of some values, the file has "${DESTROYED_TEXT}"`);
   });
 }
 
 class ScopeExport {
+  hasDestroyedValues = false;
   readonly #run: CommandRun;
   readonly #scope: string;
   readonly #file: ExportFile;
@@ -126,6 +134,7 @@ class ScopeExport {
 
   #add(kind: string, row: Buffer): void {
     this.#file.add(kind, row);
+    this.hasDestroyedValues ||= row.includes(DESTROYED_TEXT);
     if (++this.#lineCount % PROGRESS_EVERY > 0) return;
     this.#run.terminal.status(`${this.#lineCount} lines, now of the kind ${kind}`);
   }

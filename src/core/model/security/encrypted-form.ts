@@ -48,6 +48,9 @@ export const COMPRESSED_KIND_BIT = 0x80;
 /** The size of an encrypted empty value, which is the smallest possible. */
 export const ENCRYPTED_BYTES_MIN = 44;
 
+/** Readers get this text in place of a content whose key was destroyed. */
+export const DESTROYED_TEXT = "(encrypted, and its key was destroyed)";
+
 /** The prefix of encrypted texts: a readable word, then the mark in URL-safe base64. */
 export const ENCRYPTED_TEXT_PREFIX = "sealed:9VNFQUxU";
 const WHOLE_TEXT = new RegExp(`^${ENCRYPTED_TEXT_PREFIX}[\\w-]+$`);
