@@ -19,7 +19,8 @@ export const ATTEMPT_CODES = {
   RT0003: {
     meaning: "The handler sent a message that is larger than the limit",
     advice:
-      "Store large data elsewhere and record where it is, or raise networking.message-size-limit",
+      "Store large data elsewhere and record where it is, or raise " +
+      "networking.message-size-limit. Until then, each retry or resume repeats that work",
   },
   RT0006: {
     meaning: "The node could not start the attempt",

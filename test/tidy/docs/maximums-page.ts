@@ -110,7 +110,7 @@ const HANDLERS: readonly Limit[] = [
   [
     "a message of a handler: a result, a value of state",
     "worker.invoker.message-size-limit",
-    "a library's call is paused; with a plain SDK, each retry repeats the step",
+    "the attempt fails; with a library, it is [the last](retries.md#after-a-failed-attempt)",
   ],
   [
     "invocations that run at a time, on one node",

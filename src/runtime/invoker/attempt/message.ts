@@ -51,8 +51,8 @@ export function advanceOnMessage(
     const size = `message of ${frame.bodyBytes} bytes`;
     const message = `${size} is larger than the limit of ${attempt.context.bodyBytesMax} bytes`;
     const cause = attemptFailureOf("RT0003", message);
-    // A retry would repeat the work, and fail in the same way. Plain SDKs retry, as with Restate.
-    if (attempt.context.libraryOrder !== undefined)
+    // A job's failure contains its input, and each retry would run its code beyond its bound.
+    if (frame.type === CONTROL_TYPES.error && attempt.context.libraryOrder !== undefined)
       return finishAttempt(attempt, { kind: "paused", cause });
     return failAttempt(attempt, cause, RESET);
   }

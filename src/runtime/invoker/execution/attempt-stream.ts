@@ -122,6 +122,10 @@ export class AttemptStream
     return this.#attempt.hasHead;
   }
 
+  get usesLibrary(): boolean {
+    return this.#attempt.context.libraryOrder !== undefined;
+  }
+
   /**
    * True once the handler has sent a journal command or the result of a `ctx.run` step in this
    * attempt.

@@ -102,7 +102,7 @@ function applyPolicy(free: Retry, facts: FailureFacts): Decision {
   const suspicion = loss?.suspicion ?? free.suspicion;
   const cause = loss === undefined ? free.cause : explainLoss(free.cause, loss.suspicion);
   const retry = { ...free, failuresSinceEntry, budgetUsed, suspicion, cause };
-  if (budgetUsed >= (policy.maxAttempts ?? Infinity))
+  if (failed.isLast || budgetUsed >= (policy.maxAttempts ?? Infinity))
     return { action: policy.onMaxAttempts, retry, delayMs: 0 };
   const delayMs = Math.max(policyDelayMs(policy, budgetUsed - 1, random), delayMsMin);
   // Suspects that start together when their worker is back would all be lost again.

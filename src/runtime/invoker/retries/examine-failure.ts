@@ -7,6 +7,7 @@ import { ENDED_EARLY } from "../attempt/failure-cause.ts";
 import type { AttemptStream } from "../execution/attempt-stream.ts";
 import type { JudgedFailure } from "../limits/unbilled-failures.ts";
 
+const TOO_LARGE = "RT0003";
 const HANDLER_ERROR = "RT0007";
 export const UNREACHABLE = "RT0010";
 const JOURNAL_MISMATCH = "RT0016";
@@ -40,6 +41,8 @@ export interface FailedAttempt {
   /** True if a step ran, and the SDK has not said how it ended. */
   readonly hasLostStep?: boolean;
   readonly hasMissedPing?: boolean;
+  /** True if a retry would repeat the work, and fail in the same way. */
+  readonly isLast?: boolean;
 }
 
 type FailedOutcome = Extract<AttemptOutcome, { readonly kind: "failed" }>;
@@ -66,6 +69,8 @@ export function examineFailure(
     hasProgress,
     hasLostStep: isSilent && hasRun && stream.isInStep,
     hasMissedPing: errorCode === "KEEP_ALIVE_TIMEOUT",
+    // The calls of plain SDKs are retried, as with Restate.
+    isLast: cause.documentedCode === TOO_LARGE && stream.usesLibrary,
   };
 }
 
