@@ -1,6 +1,18 @@
-/** Fails a step or a job whose result cannot be recorded. */
+/** Checks that the result of a step or a job can be recorded. */
 import { TerminalError } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
+import { warn } from "#libraries/client/options";
+
+/** JSON writes these types as `{}`. Each leaves the set with its warning. */
+const emptiedTypes = new Set([
+  "ArrayBuffer",
+  "Blob",
+  "File",
+  "Map",
+  "ReadableStream",
+  "Response",
+  "Set",
+]);
 
 /**
  * The SDK would retry a result that it cannot write without any bound, and pay for each run.
@@ -14,6 +26,17 @@ export function encodeResult(owner: string, encode: () => Uint8Array, remedy = "
     const problem = `The result of ${owner} cannot be recorded: ${errorMessage(error)}`;
     throw new TerminalError(problem + remedy);
   }
+}
+
+/** This only warns, since many steps return such a value, as from `fetch`, and never use it. */
+export function warnIfEmptied(name: string, result: unknown): void {
+  if (typeof result !== "object" || result === null || "toJSON" in result) return;
+  const type = Reflect.get(result, Symbol.toStringTag);
+  if (!emptiedTypes.delete(type)) return;
+  warn(
+    `The step "${name}" has returned the type ${type}, whose content JSON does not keep. ` +
+      "Return plain data or nothing, or give the step a serde",
+  );
 }
 
 export function encodeStepResult(name: string, encode: () => Uint8Array): Uint8Array {

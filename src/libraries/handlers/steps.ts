@@ -17,7 +17,7 @@ import { refuseUnknownIn } from "./order.ts";
 import { type PermitOptions, permitOf } from "./permits.ts";
 import type { Classifying } from "./provider-errors.ts";
 
-import { encodeStepResult } from "./results.ts";
+import { encodeStepResult, warnIfEmptied } from "./results.ts";
 import { runnerOf } from "./retries.ts";
 import type { Scheduler } from "./scheduler.ts";
 
@@ -92,6 +92,7 @@ export function* plainStep<T>(
   const control = new StepControl(context);
   let decoded: { readonly value: T } | undefined;
   const encode = (result: T) => {
+    if (serde === serdes.json) warnIfEmptied(name, result);
     const bytes = serde.serialize(result);
     // A result that cannot be read again would fail each replay.
     decoded = { value: serde.deserialize(bytes) };

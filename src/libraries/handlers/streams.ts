@@ -20,7 +20,7 @@ import { printDuration } from "./checks.ts";
 import { refuseUnknownIn } from "./order.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";
-import { encodeStepResult } from "./results.ts";
+import { encodeStepResult, warnIfEmptied } from "./results.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { limitedStep, type StepOptions } from "./steps.ts";
 
@@ -109,6 +109,7 @@ export function openStream<Message>(
       const write = async (draft: Required<Draft<Message>>) => {
         const wrapped = { name, action: scheduler.around(name, action) };
         const result = await sorting(context, wrapped, options)(draft);
+        warnIfEmptied(name, result);
         encodeStepResult(name, () => JSON_SERDE.serialize([result]));
         return result;
       };

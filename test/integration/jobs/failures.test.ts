@@ -52,6 +52,10 @@ const jobs = stet.service({
     hourly: scripted({ retry: { maxAttempts: 3, initialInterval: { hours: 1 } } }),
     capped: scripted({ retry: { maxAttempts: 3, maxInterval: { seconds: 20 } } }),
     once: scripted({ retry: { maxAttempts: 1 }, onError }),
+    kills: stet.handler(
+      { options: { retryPolicy: { maxAttempts: 5, onMaxAttempts: "kill" } } },
+      (context: Context) => script(context),
+    ),
     watched: scripted({ onError }),
     counted: scripted({ onError: (_, { attempt }) => see(attempt) }),
     brokenHook: scripted({ onError: refuse }),
@@ -466,6 +470,31 @@ test.each<[string, string, typeof script]>([
     .invocation((await sent.json()) as { invocationId: string })
     .status();
   expect([status.paused, ...seen]).toEqual([true, "paid"]);
+});
+
+test("a policy that kills ends a call at its first result that is too large", async () => {
+  const { error } = await play("kills", (context) => context.step("download", download));
+
+  expect([error?.message, ...seen]).toEqual([expect.stringContaining("larger than"), "paid"]);
+});
+
+test("a step warns once of each type of result that JSON empties", async () => {
+  using warn = vi.spyOn(console, "warn").mockImplementation(() => undefined);
+  const serde = { serialize: () => new Uint8Array(), deserialize: () => new Set() };
+
+  await play("plain", async (context) => {
+    await context.step("bytes", () => new Response("a").arrayBuffer());
+    await context.step("again", () => new ArrayBuffer(1));
+    await context.stream("a").run("response", () => new Response("a"));
+    await context.step("own", () => new Set(), { serde });
+    for (const value of [null, "a", {}, Object.assign(new Map(), { toJSON: () => [] })])
+      await context.step("kept", () => value);
+  });
+
+  expect(warn.mock.calls.flat()).toEqual([
+    expect.stringContaining('"bytes" has returned the type ArrayBuffer'),
+    expect.stringContaining('"response" has returned the type Response'),
+  ]);
 });
 
 test("everyCrash finds what a job does outside steps before it fails", async () => {
