@@ -30,9 +30,11 @@ export function encodeResult(owner: string, encode: () => Uint8Array, remedy = "
 
 /** This only warns, since many steps return such a value, as from `fetch`, and never use it. */
 export function warnIfEmptied(name: string, result: unknown): void {
-  if (typeof result !== "object" || result === null || "toJSON" in result) return;
-  const type = Reflect.get(result, Symbol.toStringTag);
-  if (!emptiedTypes.delete(type)) return;
+  if (typeof result !== "object" || result === null) return;
+  // The result itself may be a proxy that throws for a symbol.
+  const type = Object.getPrototypeOf(result)?.[Symbol.toStringTag];
+  if (!emptiedTypes.has(type) || "toJSON" in result) return;
+  emptiedTypes.delete(type);
   warn(
     `The step "${name}" has returned the type ${type}, whose content JSON does not keep. ` +
       "Return plain data or nothing, or give the step a serde",

@@ -481,16 +481,27 @@ test("a policy that kills ends a call at its first result that is too large", as
 test("a step warns once of each type of result that JSON empties", async () => {
   using warn = vi.spyOn(console, "warn").mockImplementation(() => undefined);
   const serde = { serialize: () => new Uint8Array(), deserialize: () => new Set() };
+  const headers = new Proxy<Record<string, string>>(
+    {},
+    { get: (all, name: string) => all[name.toLowerCase()] },
+  );
 
-  await play("plain", async (context) => {
+  const { error } = await play("plain", async (context) => {
+    await context.step("proxy", () => headers);
     await context.step("bytes", () => new Response("a").arrayBuffer());
     await context.step("again", () => new ArrayBuffer(1));
     await context.stream("a").run("response", () => new Response("a"));
     await context.step("own", () => new Set(), { serde });
-    for (const value of [null, "a", {}, Object.assign(new Map(), { toJSON: () => [] })])
+    for (const value of [
+      null,
+      "a",
+      Object.create(null),
+      Object.assign(new Map(), { toJSON: () => [] }),
+    ])
       await context.step("kept", () => value);
   });
 
+  expect(error).toBeUndefined();
   expect(warn.mock.calls.flat()).toEqual([
     expect.stringContaining('"bytes" has returned the type ArrayBuffer'),
     expect.stringContaining('"response" has returned the type Response'),
