@@ -1,14 +1,16 @@
 "use client";
 
 import { useRouter } from "next/navigation";
-import { useEffect } from "react";
+import { useEffect, useTransition } from "react";
 
-/** Renders the page again every second. */
+/** Renders the page again a second after each render. Overlapping renders would never show. */
 export function Refresh() {
   const router = useRouter();
+  const [isPending, startTransition] = useTransition();
   useEffect(() => {
-    const timer = setInterval(router.refresh, 1_000);
+    if (isPending) return;
+    const timer = setInterval(() => startTransition(router.refresh), 1_000);
     return () => clearInterval(timer);
-  }, [router]);
+  }, [router, isPending]);
   return null;
 }
