@@ -11,9 +11,9 @@ import { Model, PERIOD_MS } from "./model.ts";
 
 const HELP = `Usage: node test/faults/limits/run.ts [options]
 
-Calls a model that refuses requests above its rate, through three nodes and under one rule: by
-metadata, by scope and by permits. The model must refuse nothing, also after the handlers were down
-and after each node was killed or frozen. Then it is overloaded, and all calls must back off.
+Calls a model that refuses requests above its rate, through three nodes: under a limit, by metadata
+and by permits, and then in a scope. The model must refuse nothing, also after the handlers were
+down and after each node was killed or frozen. Then it is overloaded, and all calls must back off.
 
 Options:
   --rate N   requests a second that the model takes (default: 20)
@@ -28,7 +28,11 @@ const FREEZE_MS = 3_000;
 /** Each trial has calls for so many periods. */
 const PERIODS = 4;
 const ANSWER_MS_MAX = 120_000;
-const ALL_WAYS = ["call/Agent/byMetadata", "scope/model/call/Agent/byScope", "call/Agent/byPermit"];
+/** A scope never shares the counters of a limit, so each has its own trials. */
+const WAYS = {
+  limit: ["call/Agent/byMetadata", "call/Agent/byPermit"],
+  scope: ["scope/provider/call/Agent/byScope"],
+};
 
 interface Stage {
   readonly cluster: TestCluster;
@@ -39,7 +43,7 @@ interface Stage {
 
 interface Trial {
   readonly name: string;
-  readonly ways?: readonly string[];
+  readonly ways: readonly string[];
   /** The model refuses on its own account. */
   readonly isOverloaded?: boolean;
   readonly disturb: () => Promise<void> | void;
@@ -81,7 +85,7 @@ function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
   const overload = () => {
     model.closedUntilMs = performance.now() + OVERLOAD_MS;
   };
-  return [
+  const faults = [
     { name: "nothing fails", disturb: () => undefined },
     { name: "the handlers are down for 10 s", disturb: outage },
     ...cluster.nodes.map(({ name, index }) => ({
@@ -89,6 +93,11 @@ function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
       disturb: () => kill(index),
     })),
     { name: "a leader is frozen", disturb: freeze },
+  ];
+  return [
+    ...Object.entries(WAYS).flatMap(([kind, ways]) =>
+      faults.map(({ name, disturb }) => ({ name: `${kind}: ${name}`, ways, disturb })),
+    ),
     {
       name: "the model is overloaded",
       ways: ["call/Agent/once"],
@@ -100,9 +109,11 @@ function trialsOf({ cluster, agent, model }: Stage): readonly Trial[] {
 
 async function play(stage: Stage, trial: Trial): Promise<boolean> {
   const { cluster, model, rate } = stage;
-  const { name, ways = ALL_WAYS, isOverloaded = false } = trial;
+  const { name, ways, isOverloaded = false } = trial;
   await cluster.waitUntilSettled();
   await cluster.spreadLeaders();
+  // The model still counts the last trial's requests, which another rule may have admitted.
+  await sleep(PERIOD_MS);
   // Backing off would hide all refusals but the first few.
   await putRule(cluster, { rates: [`${rate}/1s`], back_off_on: isOverloaded ? ["429"] : null });
   const [before, startMs] = [model.requests.length, performance.now()];
@@ -130,7 +141,7 @@ async function putRule({ nodes }: TestCluster, limits: object): Promise<void> {
   const answer = await fetch(`http://${nodes[0]?.addresses.admin}/limits/rules`, {
     method: "PUT",
     headers: { "content-type": "application/json" },
-    body: JSON.stringify([{ pattern: "model", limits }]),
+    body: JSON.stringify(["model", "provider"].map((pattern) => ({ pattern, limits }))),
   });
   if (!answer.ok) throw new Error(`The rule is refused: ${await answer.text()}`);
 }
