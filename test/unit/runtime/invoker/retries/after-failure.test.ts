@@ -110,6 +110,14 @@ table("it was the policy's last attempt", [
   [[skipping(HOUR, 0), { deployment: { downForMs: HOUR } }], "retry", 2_000],
 ]);
 
+const TOO_LARGE = { failed: { isLast: true } };
+
+table("a library's result exceeds the size limit", [
+  [[TOO_LARGE], "pause", 0],
+  [[TOO_LARGE, { policy: { maxAttempts: undefined } }], "pause", 0],
+  [[TOO_LARGE, { policy: { onMaxAttempts: "kill" } }], "kill", 0],
+]);
+
 const UP = { deployment: { downForMs: undefined } };
 const MUTE: Given = { failed: { cut: "before-response" } };
 
