@@ -22,6 +22,9 @@ import {
 import type { Run } from "./run.ts";
 import type { Use } from "./use-ledger.ts";
 
+/** After a fifth lost connection, a call rightly waits for longer than `IDLE_MS_MAX`. */
+const CUTS_MAX = 4;
+
 export const CANCELLED = 409;
 const FAILS_ONE_IN = 3;
 
@@ -66,8 +69,12 @@ async function handle(run: Run, attempt: SimAttempt, input: unknown): Promise<un
     throw error;
   }
   for (const call of calls) call.finishedAs = attempt.invocationId;
-  attempt.isCutAfterOutput = first.job.failure === "cut" && run.random.oneIn(2);
-  if (attempt.isCutAfterOutput) run.isDisturbed = true;
+  const { cuts = 0 } = first;
+  if (first.job.failure === "cut" && run.random.oneIn(2) && cuts < CUTS_MAX) {
+    first.cuts = cuts + 1;
+    attempt.isCutAfterOutput = true;
+    run.isDisturbed = true;
+  }
   return Array.isArray(input) ? calls.map(({ job }) => resultOf(job)) : resultOf(first.job);
 }
 

@@ -65,6 +65,8 @@ export interface Call {
   attempts: number;
   /** The invocation that has last come to the end of its handler. */
   finishedAs?: InvocationId;
+  /** Its handler has cut so many connections after its output. */
+  cuts?: number;
   /** The path of its last attempt's request, which names the deployment. */
   lastPath?: string;
   /** Its handler has begun a sleep of `LONG_MS`. */
