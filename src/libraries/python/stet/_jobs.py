@@ -19,7 +19,7 @@ from ._context import Context, Features, host, rounds_of
 from ._failures import FailureOptions, Failures
 from ._json import encode
 from ._rounds import terminal_cause
-from ._running_steps import beat_until_end
+from ._running_steps import begin_plain_handler
 from ._sdk_internals import fail_by_error, has_result, is_mock
 
 AsyncHandler = Callable[..., Awaitable[object]]
@@ -200,7 +200,7 @@ def failure_handler(
         given = read(data), Failure(it["message"], it["code"], it["invocationId"])
 
         def plain() -> None:
-            beat_until_end(seconds_max)
+            begin_plain_handler(seconds_max)
             # The result is not recorded, so it may be a row of an ORM.
             result = function(_PlainContext(context), *given)
             if inspect.iscoroutine(result):
@@ -231,7 +231,7 @@ def as_one_step(
         raise TypeError(f"{owner} needs a first parameter ctx: stet.Context, before its input")
 
     def work(*given: object) -> Any:
-        beat_until_end(seconds_max)
+        begin_plain_handler(seconds_max)
         return function(*given)
 
     # Without an annotation, the result only has to be JSON, since no further code reads it.

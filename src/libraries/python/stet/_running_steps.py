@@ -2,6 +2,7 @@
 
 import asyncio
 import contextvars
+import functools
 import logging
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import timedelta
@@ -26,6 +27,11 @@ _INTERVAL_SECONDS = 2
 _REQUEST_SECONDS_MAX = 4
 #: These are the defaults of a node, which end a silent step of an async handler.
 _TIMEOUTS = {"inactivity_timeout": timedelta(minutes=1), "abort_timeout": timedelta(minutes=10)}
+_ENDLESS_WAIT = (
+    "A handler waits for a result through a SyncClient without a timeout. That keeps its thread, "
+    "so many such waits would hang the process. Use send, call through the context of an async "
+    "def, or give the client a timeout"
+)
 _logger = logging.getLogger("stet")
 
 
@@ -127,6 +133,8 @@ class _Run(NamedTuple):
 _attempts: dict[int, _RunningSteps] = {}
 #: Tasks, and the thread of a function that is not async, inherit this from their step.
 _run: contextvars.ContextVar[_Run] = contextvars.ContextVar("stet step")
+#: Only the thread of a handler with a plain `def` sets this.
+_is_plain_handler = contextvars.ContextVar("stet plain handler", default=False)
 
 
 async def run_as_step(
@@ -168,14 +176,31 @@ def time_limit_of(options: Mapping[str, Any]) -> float:
     return sum((options.get(name) or usual).total_seconds() for name, usual in _TIMEOUTS.items())
 
 
-def beat_until_end(seconds_max: float) -> None:
-    """Fails the step for good after this time without progress.
+def begin_plain_handler(seconds_max: float) -> None:
+    """Sends heartbeats, and fails the step for good after this time without progress.
 
     The timeout of a node cannot stop a thread, so it would start the same work beside it.
     """
     if (run := _run.get(None)) is not None:
+        _is_plain_handler.set(True)
         run.steps.progress_at = monotonic()
         run.steps.keep_beating(run.abort, seconds_max)
+
+
+def check_endless_wait() -> None:
+    """Refuses a blocking wait without a timeout in a plain handler, and warns of one in a step.
+
+    Steps of version 0.6.0 could wait like that, so they still may.
+    """
+    if _is_plain_handler.get():
+        raise restate.TerminalError(_ENDLESS_WAIT)
+    if _run.get(None) is not None:
+        _warn_of_endless_wait()
+
+
+@functools.cache
+def _warn_of_endless_wait() -> None:
+    _logger.warning(_ENDLESS_WAIT)
 
 
 def beat_while_queued() -> None:

@@ -109,7 +109,7 @@ def backlog(ctx: stet.Context, number: int) -> None:
 @jobs.handler()
 def chain(ctx: stet.Context, depth: int) -> int:
     """It waits for its own kind as a task of Celery would, once in each way."""
-    client = stet.SyncClient(os.environ["INGRESS"])
+    client = stet.SyncClient(os.environ["INGRESS"], timeout=timedelta(minutes=10))
     if depth == 3:
         return client.call(chain, 2) + 1
     return client.send(chain, 1).attach() + 1 if depth == 2 else 1

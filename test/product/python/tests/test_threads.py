@@ -4,11 +4,13 @@ import asyncio
 import contextlib
 import contextvars
 from collections.abc import AsyncIterator, Iterator
+from datetime import timedelta
 from typing import Any
 
 import pytest
 import stet
 from stet._app import create_app
+from stet._running_steps import _ENDLESS_WAIT, _warn_of_endless_wait
 from stet._threads import call_function
 from stet.testing._processes import running_server, serving
 
@@ -56,3 +58,40 @@ def test_a_step_that_waits_for_a_thread_sends_heartbeats(monkeypatch: pytest.Mon
         calls = [server.send(work), server.send(work)]
 
         assert ([call.result() for call in calls], set(answers)) == ([1, 1], {"running"})
+
+
+@pytest.mark.waits
+def test_only_a_step_may_wait_for_a_call_without_a_timeout(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    _warn_of_endless_wait.cache_clear()
+    family = stet.Service("Family", scope="none")
+    children: list[str] = []
+
+    @family.handler()
+    def child(ctx: stet.Context, way: str) -> str:
+        children.append(way)
+        return way
+
+    def wait(way: str) -> str:
+        timeout = timedelta(minutes=1) if way == "timeout" else None
+        client = stet.SyncClient(server.ingress, timeout=timeout)
+        return client.send(child, way).attach() if way == "attach" else client.call(child, way)
+
+    @family.handler()
+    def plain(ctx: stet.Context, way: str) -> str:
+        return wait(way)
+
+    @family.handler()
+    async def stepped(ctx: stet.Context, way: str) -> str:
+        return await ctx.step("wait", wait, way)
+
+    with serving(create_app([family])) as url, running_server([f"--deployment={url}"]) as server:
+        for way in ("call", "attach"):
+            with pytest.raises(stet.StetError, match="give the client a timeout"):
+                server.call(plain, way)
+        assert (server.call(plain, "timeout"), wait("view")) == ("timeout", "view")
+        assert ("call" in children, _ENDLESS_WAIT in caplog.messages) == (False, False)
+
+        assert [server.call(stepped, way) for way in ("call", "attach")] == ["call", "attach"]
+        assert caplog.messages.count(_ENDLESS_WAIT) == 1
