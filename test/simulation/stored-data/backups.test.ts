@@ -22,7 +22,7 @@ async function restore({ objects, wallMs }: RecordedBackups, restoreBackup: stri
   return BackedUpBank.start({ seed: 2, machines: 1, store, restore, backup: {} });
 }
 
-describe.each(["v4", "v5", "v6", "v7"])("a folder of %s", (name) => {
+describe.each(["v4", "v5", "v6", "v7", "v8"])("a folder of %s", (name) => {
   test.each([
     ["its backup", "four", 4],
     ["its archive", undefined, 10],
@@ -39,7 +39,7 @@ describe.each(["v4", "v5", "v6", "v7"])("a folder of %s", (name) => {
   });
 });
 
-test.each(["v5", "v6", "v7"])(
+test.each(["v5", "v6", "v7", "v8"])(
   "a link and a stream's token that %s signed still work",
   async (name) => {
     const recorded = readBackups(name);

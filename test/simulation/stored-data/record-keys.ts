@@ -1,13 +1,19 @@
 /**
  * Records the store of an encrypting cluster. Each scope writes its name into a stream before the
  * backup "early". Then some keys are rotated and others destroyed, and the backup "late" follows.
+ * From `v8` on, so many keys are destroyed that their document has the packed form.
  */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { assertPresent } from "#base/assert";
 import type { KeyDestructionReport } from "#core/api-types/operators";
 import { appendOf, createOf, messagesOf } from "#fixtures/stream-commands";
+import { KEY_DOCUMENT_NAME } from "#security/encryption/key-document";
+import { decodeKeyDocument, encodeKeyDocument } from "#security/encryption/key-document-codec";
+import { openMasterKeys } from "#security/encryption/master-key";
+import { withReceipts } from "../../unit/security/encryption/aged-keys.ts";
 import { ScriptedCluster } from "../streams/scripted-cluster.ts";
 
 export interface RecordedKeys {
@@ -18,6 +24,19 @@ export interface RecordedKeys {
   /** The scopes that keep their key. The first has added "rotated" under a second key. */
   readonly living: readonly string[];
   readonly receipts: readonly KeyDestructionReport[];
+}
+
+/** Fills the cluster's key document up to the 1,000 destroyed keys that its first form holds. */
+export async function fillKeyDocument({ bank }: ScriptedCluster, masterKeyFile: string) {
+  const node = assertPresent(bank.cluster.servers[0]?.run?.node, "the first node runs");
+  const { metadata } = node.cluster;
+  const unused = { previousMasterKeyFile: undefined, masterKeyCommand: undefined };
+  const masters = openMasterKeys({ masterKeyFile, ...unused });
+  const { contents, version } = assertPresent(await metadata.get(KEY_DOCUMENT_NAME), "it has keys");
+  const aged = withReceipts(await decodeKeyDocument(contents, masters), 1_000);
+  const encoded = await encodeKeyDocument(aged, masters);
+  await bank.world.settle(metadata.put(KEY_DOCUMENT_NAME, encoded, version));
+  await bank.world.runFor(5_000);
 }
 
 export async function recordKeys(): Promise<Uint8Array> {
@@ -38,6 +57,7 @@ export async function recordKeys(): Promise<Uint8Array> {
     await bank.operate("keys.rotate", { scope });
     await cluster.write(`@${scope}/chat`, appendOf(["rotated"]));
   }
+  await fillKeyDocument(cluster, masterKeyFile);
   const receipts: KeyDestructionReport[] = [];
   for (const scope of leaving) receipts.push(await bank.operate("keys.destroy", { scope }));
   await bank.backUp({ name: "late" });

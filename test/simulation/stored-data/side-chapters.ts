@@ -56,7 +56,7 @@ export async function releaseSides(partition: TestPartition): Promise<void> {
 }
 
 export async function retries(partition: TestPartition): Promise<void> {
-  const [renewed, waiting, dueAtMs] = [local("renewed"), local("retrying"), 2 ** 45];
+  const [renewed, waiting, dueAtMs] = [local("renewed"), local("unrenewed"), 2 ** 45];
   for (const id of [renewed, waiting]) {
     await partition.apply(invoke(id));
     await partition.attempt(id, PIN, queuedFailure(dueAtMs));
@@ -102,7 +102,7 @@ export async function listedSleeps(partition: TestPartition): Promise<void> {
   const stored = await (await partition.tables()).timers(undefined, 1_000);
   const timers = stored.filter((timer) => timer.kind === "sleep");
   await partition.apply({ kind: "sweep-timers", timers, upToMs: 2 ** 45 });
-  const calls = new LoopedPartition(partition, 43);
+  const calls = new LoopedPartition(partition, 50);
   const sleeps = Array.from({ length: SLEEPS_MAX + 1 }, (_, at) =>
     command({ kind: "sleep", wakeUpTimeMs: 2 ** 45, completionId: at + 1 }),
   );
