@@ -44,6 +44,8 @@ export class RaftSimulation {
   readonly #errors: string[] = [];
   /** Replicas that have been members, as `group/replica`. */
   readonly #wasMember = new Set<string>();
+  /** The index of each group's newest membership that `#destroyRemoved` has seen. */
+  readonly #seenIndex = new Map<number, number>();
   #proposed = 0;
   #nextReplica = 100;
   #crashes = 0;
@@ -145,7 +147,7 @@ export class RaftSimulation {
     const { confState, applied, commit } = leader.status();
     const isBusy = confState.votersOutgoing.length > 0 || applied !== commit;
     if (isBusy) return;
-    if (this.#random.oneIn(2)) this.#destroyRemoved(group, confState);
+    if (this.#random.oneIn(2)) this.#destroyRemoved(group, leader);
     const operations = this.#operations(group, confState);
     if (operations.length === 0) return;
     const transition = this.#random.pick(["auto", "implicit"] as const);
@@ -185,7 +187,12 @@ export class RaftSimulation {
   }
 
   /** What the group has decided to do without goes; who has not heard of it is told by this. */
-  #destroyRemoved(group: number, { voters, learners }: ConfState): void {
+  #destroyRemoved(group: number, leader: Replica): void {
+    const { applied, confState } = leader.status();
+    const { voters, learners } = confState;
+    // A deposed leader that has just thawed does not know the members that have joined since.
+    if (applied < (this.#seenIndex.get(group) ?? 0)) return;
+    this.#seenIndex.set(group, applied);
     for (const id of [...voters, ...learners]) this.#wasMember.add(`${group}/${id}`);
     for (const [replicaId, nodeId] of this.#cluster.holders(group)) {
       if (voters.includes(replicaId) || learners.includes(replicaId)) continue;
@@ -315,7 +322,7 @@ export class RaftSimulation {
       const leader = this.#cluster.leader(group);
       if (members.length > 0 && hasAll && leader !== undefined) {
         for (const id of this.#cluster.holders(group).keys()) this.#wasMember.add(`${group}/${id}`);
-        this.#destroyRemoved(group, leader.status().confState);
+        this.#destroyRemoved(group, leader);
         return;
       }
       // An accepted proposal may be lost with the leadership.
