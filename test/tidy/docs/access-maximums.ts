@@ -4,11 +4,7 @@ const SIGNING = "src/api/ingress/http/sign-user-token.ts";
 
 /** The rows of the page of maximums about tokens. */
 export const ACCESS: readonly (readonly [what: string, source: Source, beyond: string])[] = [
-  [
-    "stored tokens that have not expired",
-    ["src/security/auth/token-list.ts", "TOKENS_MAX"],
-    "TOKENS_FULL",
-  ],
+  ["unexpired stored tokens", ["src/security/auth/token-list.ts", "TOKENS_MAX"], "TOKENS_FULL"],
   ["name of an end user", [SIGNING, "USER_BYTES_MAX"], "INVALID_ARGUMENT"],
   ["names and patterns in an end user's token", [SIGNING, "GRANT_BYTES_MAX"], "INVALID_ARGUMENT"],
   [

@@ -1,7 +1,7 @@
 import type { Command, Option } from "commander";
 import { GENERAL_OPTIONS } from "#cli/help/help";
 import { createProgram, type ProgramOptions } from "#cli/program";
-import { sentence, table, wrap } from "./markdown.ts";
+import { capitalized, sentence, table, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Commands
 
@@ -104,7 +104,16 @@ function leavesOf(command: Command, path: string): string[] {
       ? each.commands.map((leaf) => rowOf(leaf, `${words} ${leaf.name()}`))
       : [rowOf(each, words)];
   });
-  return [table(["command", "does", "options"], [...rows, ...nested])];
+  return [table(["command", "does", "options"], [...rows, ...nested].map(shortenOptions))];
+}
+
+/** A shorter list of options is repeated, since a reference would not be quicker to read. */
+const REPEATED_OPTIONS_MAX = 6;
+
+function shortenOptions(row: string[], index: number, rows: string[][]): string[] {
+  const [usage = "", does = "", options = ""] = row;
+  const isLong = options.split(" ").length > REPEATED_OPTIONS_MAX;
+  return isLong && rows[index - 1]?.[2] === options ? [usage, does, "as in the row above"] : row;
 }
 
 function rowOf(command: Command, path: string): string[] {
@@ -129,8 +138,4 @@ function descriptionOf(command: Command): string {
   const aliases = command.aliases().map((alias) => `\`${alias}\``);
   const description = command.description().replace(/\.$/, "");
   return aliases.length === 0 ? description : `${description} (also ${aliases.join(", ")})`;
-}
-
-function capitalized(text: string): string {
-  return `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`;
 }

@@ -34,8 +34,8 @@ abort-timeout = "15m"
 - The defaults of a package are [presets](../deploy/README.md#your-settings-and-those-of-a-package),
   which every setting overrides.
 
-Each entry ends with the key's variable and flag, the values that it takes, and its default if it
-has one.`;
+Each entry ends with the key's variable, flag, type and default. A key without a type takes
+a text.`;
 
 /** What most people change, with the reason. */
 const FIRST_KEYS: readonly (readonly [key: string, why: string])[] = [
@@ -123,14 +123,28 @@ function printKey({ key, accepted, description }: KnownKey): string {
   const names = [...variables, ...(flag === undefined ? [] : [flag.syntax])];
   const value = defaultOf(key);
   const facts = [
-    wrap(`${names.map((name) => `\`${name}\``).join(", ")}: ${accepted}.`),
+    wrap(`${names.map((name) => `\`${name}\``).join(", ")}${typeOf(accepted)}.`),
     ...(value === undefined ? [] : [`Default: ${value}.`]),
   ];
   return `### ${key}\n\n${meaningOf(key, description)}\n\n${facts.join("\n")}`;
 }
 
+/** Turns the phrase with which an error message asks for a value into the name of a type. */
+function typeOf(accepted: string): string {
+  if (accepted === "a text") return "";
+  const type = accepted
+    .replace(/^true or false$/, "boolean")
+    .replace(/^a whole number of at least 1\b/, "positive integer")
+    .replace(/^a whole number/, "integer")
+    .replace(/a text with commas between them$/, "comma-separated text")
+    .replace(/^an interface and a port/, "interface and port")
+    .replace(/^(?:an?|the) /, "");
+  return `: ${type}`;
+}
+
 function defaultOf(key: string): string | undefined {
-  if (key === "node-name") return "the name of the only data in `base-dir`, or the host name";
+  // Its description says how the node chooses a name.
+  if (key === "node-name") return undefined;
   const { port = "node", name = "" } = LISTENER_KEY.exec(key)?.groups ?? {};
   if (port !== "node" && INHERITED_LISTENER_KEYS.some((inherited) => inherited === name)) {
     return `that of \`${name}\``;

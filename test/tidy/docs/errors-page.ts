@@ -18,7 +18,7 @@ import { REQUEST_ERRORS } from "#core/errors/request-errors";
 import { SCHEDULE_ERRORS } from "#core/errors/schedule-errors";
 import { STREAM_ERRORS } from "#core/errors/stream-errors";
 import { SUBSCRIPTION_ERRORS } from "#core/errors/subscription-errors";
-import { sentence, table, wrap } from "./markdown.ts";
+import { capitalized, sentence, table, wrap } from "./markdown.ts";
 
 type Group = readonly [title: string, errors: Readonly<Record<string, ErrorDefinition>>];
 
@@ -63,8 +63,9 @@ An error has a code, a message with details and, in answers to requests, a statu
 - Commands of \`stet\` print the message, then the code and what to do.
 - The log has the code in the field \`code\`.
 
-After the statuses 429 and 503, the same request may succeed later. You can always send a call with
-an \`idempotency-key\` again: it runs once.`;
+Each entry begins with the error's status and its code of Restate, if it has them. After a
+*retryable* error, or the status 429 or 503, the same request may succeed later. You can always send
+a call with an \`idempotency-key\` again: it runs once.`;
 
 /** Every error, what it means and what to do. */
 export function errorsPage(): string {
@@ -110,7 +111,7 @@ function usualGrpc(status: ErrorDefinition["status"]): string | undefined {
 }
 
 function statusesOf({ status, grpc }: ErrorDefinition): string {
-  return grpc === usualGrpc(status) ? `Status ${status}` : `Status ${status}, in gRPC ${grpc}`;
+  return grpc === usualGrpc(status) ? `${status}` : `${status}, gRPC ${grpc}`;
 }
 
 function printGroup(
@@ -119,8 +120,8 @@ function printGroup(
 ): string[] {
   const entries = Object.entries(errors).map(([code, definition]) => {
     const { meaning, advice, restateCode = "", retryable } = definition;
-    const facts = [statusOf(definition), restateCode, retryable ? "A retry may help" : ""];
-    return printEntry(code, [meaning, advice], facts.filter((fact) => fact !== "").join(". "));
+    const facts = [statusOf(definition), restateCode, retryable ? "retryable" : ""];
+    return printEntry(code, [meaning, advice], facts.filter((fact) => fact !== "").join(", "));
   });
   return [`## ${title}`, ...entries];
 }
@@ -138,26 +139,31 @@ function attemptCodes(): string[] {
 
 const RESTATE = `## Other codes of Restate
 
-The admin API and the log use these as well, for clients and dashboards that know them.`;
+Besides the codes in the entries above, the admin API and the log use these, for clients and
+dashboards that know them.`;
 
 function restateCodes(): string {
-  return table(["code", "what has happened"], Object.entries(RESTATE_CODES));
+  const errors = [...BY_STATUS.values()].flat();
+  const named = new Set<string | undefined>(errors.map(([, { restateCode }]) => restateCode));
+  const others = Object.entries(RESTATE_CODES).filter(([code]) => !named.has(code));
+  return table(["code", "what has happened"], others);
 }
 
 const CONDITIONS = `## Conditions of a node
 
 A node reports its problems in \`/health\`, in \`stet cluster health\`, in the log, and as
-\`stet_condition{code="…"}\` in the metrics. A *notice* may be intended: \`/health\` lists it under
-\`notices\`, and \`stet cluster health\` prints it on standard error and still exits with 0.`;
+\`stet_condition{code="…"}\` in the metrics. Each entry begins with its severity. A *notice* may be
+intended: \`/health\` lists it under \`notices\`, and \`stet cluster health\` prints it on standard
+error and still exits with 0.`;
 
 function conditions(): string[] {
   const kinds: readonly (readonly [string, ConditionKind])[] = Object.entries(CONDITION_KINDS);
   return kinds.map(([code, { severity, meaning, action }]) => {
-    return printEntry(`Condition ${code}`, [meaning, action], `Severity: ${severity}`);
+    return printEntry(`Condition ${code}`, [meaning, action], severity);
   });
 }
 
 function printEntry(title: string, sentences: readonly string[], facts: string): string {
-  const text = wrap(sentences.map(sentence).join(" "));
-  return [`### ${title}`, text, ...(facts === "" ? [] : [sentence(facts)])].join("\n\n");
+  const lead = facts === "" ? [] : [`**${capitalized(facts)}.**`];
+  return `### ${title}\n\n${wrap([...lead, ...sentences.map(sentence)].join(" "))}`;
 }

@@ -8,7 +8,7 @@ export const FLOW_CONTROL: readonly Limit[] = [
     "the registration is refused",
   ],
   [
-    "the `stet.rules` of one service",
+    "rules in the `stet.rules` of one service",
     ["src/core/model/flow/declared-rules.ts", "DECLARED_RULES_BYTES_MAX"],
     "the registration is refused",
   ],
@@ -18,7 +18,7 @@ export const FLOW_CONTROL: readonly Limit[] = [
     "`--apply-rules` refuses the registration",
   ],
   [
-    "the `stet.schedule` of one handler",
+    "schedules in the `stet.schedule` of one handler",
     ["src/api/admin/schedules/read-declared.ts", "DECLARED_SCHEDULES_BYTES_MAX"],
     "`--apply-rules` refuses the registration",
   ],
@@ -46,7 +46,7 @@ export const FLOW_CONTROL: readonly Limit[] = [
     "refused",
   ],
   [
-    "permits of one invocation at a time",
+    "concurrent permits of one invocation",
     ["src/core/state-machine/flow-control/permits.ts", "PERMITS_MAX"],
     "`acquire` fails with 429",
   ],

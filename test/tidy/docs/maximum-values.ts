@@ -36,6 +36,21 @@ function bytes(value: number): string {
   return `${Math.round(value / (isLarge ? 1_024 ** 2 : 1_024))} ${isLarge ? "MiB" : "KiB"}`;
 }
 
+/**
+ * Merges the rows that differ only in their value, such as a count and a size of the same things.
+ * Two values of one kind would be ambiguous, so such rows need their own words.
+ */
+export function mergeRows(rows: readonly (readonly string[])[]): string[][] {
+  const groups = Map.groupBy(rows, ([what, , last]) => `${what}|${last}`);
+  return [...groups.values()].map((same) => {
+    const [what = "", , last = ""] = same[0] ?? [];
+    const values = [...new Set(same.map(([, value = ""]) => value))];
+    const kinds = new Set(values.map((value) => value.includes("iB")));
+    if (kinds.size < values.length) throw new Error(`The maximums of "${what}" differ`);
+    return [what, values.join(" and "), last];
+  });
+}
+
 /** Links an error's code to its page. */
 export function linked(beyond: string): string {
   return /^[A-Z_]+$/.test(beyond) ? `[${beyond}](../errors.md#${beyond.toLowerCase()})` : beyond;

@@ -2,7 +2,7 @@ import { ACCESS } from "./access-maximums.ts";
 import { ENCRYPTION } from "./encryption-maximums.ts";
 import { FLOW_CONTROL } from "./flow-maximums.ts";
 import { table } from "./markdown.ts";
-import { type Limit, linked, printSource } from "./maximum-values.ts";
+import { type Limit, linked, mergeRows, printSource } from "./maximum-values.ts";
 import {
   ADMIN_REQUESTS,
   CLUSTER,
@@ -20,9 +20,9 @@ import { TOOLS } from "./tool-maximums.ts";
 const INTRODUCTION = `# Maximum sizes and counts
 
 These maximums keep one caller, handler or query from using up a node. The column "beyond" says what
-happens to the excess: for example, Stet refuses it with a [code](../errors.md), or lets it wait.
-Values with a link are defaults that you can change. To set limits of your own on concurrency, rates
-and budgets, see [flow control](../flow-control.md).
+happens to the excess, or with which [code](../errors.md) Stet refuses it. A size beside a count is
+for all items together. Values with a link are defaults that you can change.
+[Flow control](../flow-control.md) sets your own limits on concurrency, rates and budgets.
 A node with less than 2 GiB has [lower bounds for its memory](../sizing.md#memory).`;
 
 const JOURNALS = `The library has its own maximums for [a fan-out](fan-out.md#maximums).
@@ -41,7 +41,7 @@ and the search for stalls read a long journal in pages of 1 MiB. These hold more
 const CALLS: readonly Limit[] = [
   ["body of a call", "ingress.request-size-limit", "PAYLOAD_TOO_LARGE"],
   [
-    "body of a request for facts, such as a status or a health check",
+    "body of a read, such as a status or health check",
     ["src/api/ingress/http/ingress-request.ts", "READ_ONLY_REQUEST_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
@@ -51,7 +51,7 @@ const CALLS: readonly Limit[] = [
     "HEADERS_TOO_LARGE",
   ],
   [
-    "headers of a call, in bytes",
+    "headers of a call",
     ["src/api/ingress/http1/request-parser.ts", "HEAD_BYTES_MAX"],
     "HEADERS_TOO_LARGE",
   ],
@@ -61,7 +61,7 @@ const CALLS: readonly Limit[] = [
     "TARGET_TOO_LONG",
   ],
   [
-    "calls of one connection at a time, over HTTP/2",
+    "concurrent calls of one HTTP/2 connection",
     "ingress.http2-max-concurrent-streams",
     "they wait",
   ],
@@ -76,22 +76,22 @@ const CALLS: readonly Limit[] = [
     "TOO_MANY_REQUESTS",
   ],
   [
-    "bodies that are still arriving at one port",
+    "bodies still arriving at one port",
     ["src/api/ingress/ingress.ts", "BODIES_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
-    "responses that clients have not read yet, at one port",
+    "unread responses at one port",
     ["src/api/ingress/ingress.ts", "ANSWERS_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
-    "calls on one node that wait for partitions to get a leader",
+    "calls on one node that wait for a partition leader",
     ["src/runtime/partition/routing/leader-waits.ts", "NODE_BYTES_MAX"],
     "PARTITION_UNAVAILABLE",
   ],
   [
-    "those for one partition, once they have waited for 3 s",
+    "those for one partition, after waiting 3 s",
     ["src/runtime/partition/routing/leader-waits.ts", "PARTITION_BYTES_MAX"],
     "PARTITION_UNAVAILABLE",
   ],
@@ -101,22 +101,18 @@ const CALLS: readonly Limit[] = [
     "INVALID_ARGUMENT",
   ],
   [
-    "how long results with an idempotency key are kept",
+    "retention of results with an idempotency key",
     "default-idempotency-retention",
     "they run again",
   ],
 ];
 const HANDLERS: readonly Limit[] = [
   [
-    "a message of a handler: a result, a value of state",
+    "a handler's message: a result or state value",
     "worker.invoker.message-size-limit",
     "the attempt fails; with a library, it is [the last](retries.md#after-a-failed-attempt)",
   ],
-  [
-    "invocations that run at a time, on one node",
-    "worker.invoker.concurrent-invocations-limit",
-    "they wait",
-  ],
+  ["running invocations on one node", "worker.invoker.concurrent-invocations-limit", "they wait"],
   [
     "waiting invocations of a service in memory, on one node",
     ["src/runtime/invoker/resource-limits.ts", "WAITING_MAX"],
@@ -158,7 +154,7 @@ const HANDLERS: readonly Limit[] = [
     "they [wait on disk](../sizing.md#overload)",
   ],
   [
-    "what each pair of partitions may keep on top of that",
+    "extra memory for each pair of partitions",
     ["src/runtime/partition/leadership/outbox-queue.ts", "RESERVED_BYTES"],
     "they wait on disk",
   ],
@@ -173,20 +169,20 @@ const HANDLERS: readonly Limit[] = [
     "Stet ends the attempt, and retries",
   ],
   [
-    "failed attempts until an invocation is paused",
+    "failed attempts until an invocation pauses",
     "default-retry-policy.max-attempts",
     "it waits for an operator",
   ],
-  ["how long results and journals are kept", "default-journal-retention", "they are deleted"],
+  ["retention of results and journals", "default-journal-retention", "they are deleted"],
 ];
 const SUBSCRIPTIONS: readonly Limit[] = [
   [
-    "subscriptions",
+    "subscriptions with their options",
     ["src/connectors/subscriptions/subscription-service.ts", "SUBSCRIPTIONS_MAX"],
     "REGISTRY_FULL",
   ],
   [
-    "all subscriptions with their options",
+    "subscriptions with their options",
     ["src/connectors/subscriptions/subscription-registry.ts", "SUBSCRIPTIONS_DOCUMENT_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
@@ -267,12 +263,12 @@ const ADMIN: readonly Limit[] = [
     "PAYLOAD_TOO_LARGE",
   ],
   [
-    "large bodies of reads at a time, on one node",
+    "large bodies of concurrent reads, on one node",
     ["src/api/admin/body-size.ts", "READ_BODY_BUDGET_BYTES"],
     "TOO_MANY_REQUESTS",
   ],
   [
-    "large bodies of changes at a time, on one node",
+    "the same for changes",
     ["src/api/admin/body-size.ts", "WRITE_BODY_BUDGET_BYTES"],
     "TOO_MANY_REQUESTS",
   ],
@@ -288,7 +284,7 @@ const ADMIN: readonly Limit[] = [
   ],
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "refused"],
   [
-    "what a search looks at, of each input and result",
+    "searched part of each input and result",
     ["src/runtime/partition/sql-index-feed/index-rows.ts", "SEARCHED_PAYLOAD_BYTES_MAX"],
     "the rest is not found",
   ],
@@ -329,13 +325,13 @@ const ADMIN: readonly Limit[] = [
   ],
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
-    "what the query process takes on top of that, while it runs a query",
+    "extra memory of the query process during a query",
     ["src/api/introspection/process/memory-budget.ts", "OVERHEAD_BYTES_MAX"],
     "QUERY_FAILED",
   ],
   ["time of a query, list or search", "admin.query-engine.timeout", "QUERY_FAILED"],
   [
-    "queries of one client that wait for others",
+    "waiting queries of one client",
     ["src/api/introspection/introspection.ts", "QUEUE_MAX"],
     "TOO_MANY_REQUESTS",
   ],
@@ -345,7 +341,7 @@ const ADMIN: readonly Limit[] = [
     "QUERY_INVALID",
   ],
   [
-    "replay checks at a time, on one node",
+    "concurrent replay checks on one node",
     ["src/api/admin/replay-check.ts", "REPLAY_CHECKS_MAX"],
     "TOO_MANY_REQUESTS",
   ],
@@ -370,23 +366,15 @@ const ADMIN: readonly Limit[] = [
     "INVALID_ARGUMENT",
   ],
   ["saved views", ["src/api/admin/board/board.ts", "SAVED_VIEWS_MAX"], "BOARD_FULL"],
-  [
-    "causes that are marked as known",
-    ["src/api/admin/board/board.ts", "KNOWN_CAUSES_MAX"],
-    "BOARD_FULL",
-  ],
+  ["known causes", ["src/api/admin/board/board.ts", "KNOWN_CAUSES_MAX"], "BOARD_FULL"],
   [
     "all saved views together",
     ["src/api/admin/board/shared-list.ts", "LIST_BYTES_MAX"],
     "REGISTRY_FULL",
   ],
+  ["paused queues", ["src/runtime/schema/rule-document.ts", "PAUSED_QUEUES_MAX"], "RULE_BOOK_FULL"],
   [
-    "queues that are paused",
-    ["src/runtime/schema/rule-document.ts", "PAUSED_QUEUES_MAX"],
-    "RULE_BOOK_FULL",
-  ],
-  [
-    "operations that wait",
+    "waiting operations",
     ["src/api/admin/bulk/operation-service.ts", "WAITING_MAX"],
     "TOO_MANY_REQUESTS",
   ],
@@ -396,12 +384,12 @@ const ADMIN: readonly Limit[] = [
     "PAYLOAD_TOO_LARGE",
   ],
   [
-    "people who are signed in",
+    "signed-in people",
     ["src/security/oidc/session-registry.ts", "SESSIONS_MAX"],
     "the oldest sessions end",
   ],
   [
-    "places at which one person is signed in",
+    "sessions of one person",
     ["src/security/oidc/session-registry.ts", "SESSIONS_MAX_PER_PERSON"],
     "their oldest session ends",
   ],
@@ -416,7 +404,7 @@ const ADMIN: readonly Limit[] = [
 
 const EXPIRY: readonly Limit[] = [
   [
-    "handlers of expiry at a time, for each service and partition",
+    "concurrent expiry handlers per service and partition",
     ["src/core/state-machine/objects/expiry.ts", "EXPIRY_HANDLERS_MAX"],
     "further objects wait",
   ],
@@ -458,7 +446,7 @@ const STREAMS: readonly Limit[] = [
     "STREAM_FULL",
   ],
   [
-    "their size",
+    "appends while one draft is open",
     ["src/core/state-machine/streams/stream-edit.ts", "DRAFT_BYTES_MAX"],
     "STREAM_FULL",
   ],
@@ -472,9 +460,9 @@ const STREAMS: readonly Limit[] = [
 ];
 
 const BACKUPS: readonly Limit[] = [
-  ["backups that are kept, without `keep-for`", "backup.keep-last", "the oldest are removed"],
+  ["retained backups, without `keep-for`", "backup.keep-last", "the oldest are removed"],
   [
-    "backups that are kept, with `keep-for`",
+    "retained backups, with `keep-for`",
     ["src/backup/backups/retention.ts", "BACKUPS_MAX"],
     "the oldest are removed",
   ],
@@ -484,7 +472,7 @@ const BACKUPS: readonly Limit[] = [
     "BACKUP_NOT_COMPLETED",
   ],
   [
-    "moments that wait for the archive of the log",
+    "moments that wait for the log archive",
     ["src/backup/backups/log-archiver.ts", "WAITING_CUTS_MAX"],
     "every other one is dropped",
   ],
@@ -514,13 +502,21 @@ const OBJECT_LISTS: readonly Limit[] = [
     "the page ends early",
   ],
   [
-    "their size",
+    "entries of a partition that one page searches, roughly",
     ["src/runtime/objects/search-index.ts", "WALKED_BYTES_MAX"],
     "the page ends early",
   ],
-  ["questions to partitions at a time, on one node", [LISTS, "IN_FLIGHT_MAX"], "TOO_MANY_REQUESTS"],
-  ["values of a scope's state, under encryption", [SCAN, "ENCRYPTED_ROWS_MAX"], "LIST_TOO_LARGE"],
-  ["their size, with their keys", [SCAN, "ENCRYPTED_BYTES_MAX"], "LIST_TOO_LARGE"],
+  ["concurrent requests to partitions, on one node", [LISTS, "IN_FLIGHT_MAX"], "TOO_MANY_REQUESTS"],
+  [
+    "values of a scope's encrypted state, with keys",
+    [SCAN, "ENCRYPTED_ROWS_MAX"],
+    "LIST_TOO_LARGE",
+  ],
+  [
+    "values of a scope's encrypted state, with keys",
+    [SCAN, "ENCRYPTED_BYTES_MAX"],
+    "LIST_TOO_LARGE",
+  ],
   [
     "the wait for other lists of the scope, under encryption",
     ["src/runtime/objects/scan-queue.ts", "WAIT_MS_MAX"],
@@ -560,7 +556,7 @@ export function maximumsPage(): string {
       printSource(source),
       linked(beyond),
     ]);
-    return `## ${title}\n\n${table(["what", "at most", "beyond"], rows)}`;
+    return `## ${title}\n\n${table(["what", "at most", "beyond"], mergeRows(rows))}`;
   };
   return [
     INTRODUCTION,

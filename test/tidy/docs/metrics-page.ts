@@ -19,7 +19,7 @@ import { tracingFamilies } from "#platform/telemetry/families/tracing";
 import type { FamilyDescription } from "#platform/telemetry/index";
 import { addProcessMetrics } from "#platform/telemetry/process-metrics";
 import { MetricRegistry } from "#platform/telemetry/registry";
-import { wrap } from "./markdown.ts";
+import { capitalized, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Metrics
 
@@ -35,6 +35,7 @@ Stet comes with [alerts and dashboards](../deploy/README.md#monitoring).
   \`metrics\` instead. Prometheus sends it with \`authorization: {credentials: stet_…}\` in its
   \`scrape_config\`.
 - All metrics except those of the storage engine have the labels \`cluster_name\` and \`node_name\`.
+- Unless its entry names a type, a metric is a *counter* if it ends in \`_total\`, else a *gauge*.
 - A *summary* has quantiles over the last 30 to 60 s, which you cannot add up over nodes. Where that
   is common, there is also a *histogram*, whose name ends in \`_hist\`.
 - Durations are in seconds.
@@ -44,8 +45,8 @@ A *partition* is a part of all keys. Several nodes have a *replica* of it, and o
 cluster have one as well. The leader *proposes* a record to the group. The record is *committed*
 when enough replicas have it on disk, and then *applied*.`;
 
-const ENGINE = `A name after the colon is the statistic or property of RocksDB that the metric
-shows. These metrics have the label \`db\`, besides any that the entry names.`;
+const ENGINE = `Each of the following metrics has the label \`db\`, and shows the statistic or
+property of RocksDB after its colon.`;
 
 /** Who declares what, in the order of the page. */
 const GROUPS: readonly (readonly [
@@ -77,20 +78,45 @@ export function metricsPage(): string {
   const groups = GROUPS.flatMap(([title, declare]) => {
     const registry = new MetricRegistry({});
     declare(registry);
-    const list = registry.families.map(printFamily).join("\n");
-    return [`## ${title}`, ...(declare === storageFamilies ? [ENGINE] : []), list];
+    const statistics = registry.families.filter((family) => statisticOf(family) !== undefined);
+    const others = registry.families.filter((family) => !statistics.includes(family));
+    const list = others.map((family, index) => printFamily(family, others[index - 1])).join("\n");
+    return [`## ${title}`, list, ...printStatistics(statistics)];
   });
   return [INTRODUCTION, ...groups].join("\n\n");
 }
 
-function printFamily({ name, type, labels, help }: FamilyDescription): string {
-  const head = (shown: readonly string[]): string =>
-    `- \`${name}\` (${type}${shown.length === 0 ? "" : `, by ${shown.join(", ")}`})`;
-  const statistic = /^RocksDB: (\S+)\.$/.exec(help)?.[1];
-  if (statistic !== undefined && labels.includes("db")) {
-    return `${head(labels.filter((label) => label !== "db"))}: ${statistic}`;
-  }
+function kindOf(type: string, labels: readonly string[]): string {
+  const by = labels.length === 0 ? "" : `by ${labels.join(", ")}`;
+  return [type, by].filter((part) => part !== "").join(", ");
+}
+
+function printFamily(family: FamilyDescription, previous?: FamilyDescription): string {
+  const { name, type, labels, help } = family;
+  const usualType = name.endsWith("_total") ? "counter" : "gauge";
+  const kind = kindOf(type === usualType ? "" : type, labels);
+  const head = `- \`${name}\`${kind === "" ? "" : ` (${kind})`}`;
   // The introduction says what histograms are for.
-  const meaning = help.replace(" Histogram, to be added up over nodes.", "");
-  return `${head(labels)}\\\n  ${wrap(meaning, "  ")}`;
+  const meaning = help
+    .replace(" Histogram, to be added up over nodes.", "")
+    .replace(/,? by (\w+)\.$/, (ending, label) => (labels.includes(label) ? "." : ending));
+  return `${head}\\\n  ${meaning === previous?.help ? "The same." : wrap(meaning, "  ")}`;
+}
+
+function statisticOf({ labels, help }: FamilyDescription): string | undefined {
+  return labels.includes("db") ? /^RocksDB: (\S+)\.$/.exec(help)?.[1] : undefined;
+}
+
+/** Lists the metrics that only repeat a figure of RocksDB, by their type and labels. */
+function printStatistics(families: readonly FamilyDescription[]): string[] {
+  if (families.length === 0) return [];
+  const byKind = Map.groupBy(families, ({ type, labels }) => {
+    const own = labels.filter((label) => label !== "db");
+    return kindOf(type === "summary" ? "summaries" : `${type}s`, own);
+  });
+  const lists = [...byKind].flatMap(([kind, same]) => [
+    `${capitalized(kind)}:`,
+    same.map((family) => `- \`${family.name}\`: ${statisticOf(family)}`).join("\n"),
+  ]);
+  return [ENGINE, ...lists];
 }

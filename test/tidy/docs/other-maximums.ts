@@ -1,7 +1,7 @@
 /** The rows of the page of maximums about the cluster's documents, and about single requests. */
 import { formatMaximum, MAXIMUMS } from "#node/health/maximums";
 import { table } from "./markdown.ts";
-import type { Limit } from "./maximum-values.ts";
+import { type Limit, mergeRows } from "./maximum-values.ts";
 
 const SCHEMA = "src/runtime/schema";
 const ADMIN = "src/api/admin";
@@ -23,7 +23,7 @@ export function growthSection(): string {
     formatMaximum(max, unit),
     wayBack ? `\`stet ${wayBack}\`` : "nothing",
   ]);
-  return `${GROWTH}\n\n${table(["what", "at most", "to make room"], rows)}`;
+  return `${GROWTH}\n\n${table(["what", "at most", "to make room"], mergeRows(rows))}`;
 }
 
 /** Reads rows of the form "what | file | constant | beyond". An indented line continues a row. */
@@ -78,7 +78,7 @@ hosts in the source of an outbox | src/connectors/postgres-outbox/source-url.ts 
 export const MORE_EVENTS = rows(`
 all destinations and event rules
   | src/connectors/events/events-document.ts | EVENTS_DOCUMENT_BYTES_MAX | ${FULL}
-deliveries at a time that a destination may allow | ${ROUTES}/events.ts | CONCURRENCY_MAX
+concurrent deliveries that a destination may allow | ${ROUTES}/events.ts | CONCURRENCY_MAX
 headers of a webhook | ${ROUTES}/events.ts | HEADERS_MAX
 characters of a text in a destination or rule | ${ROUTES}/events.ts | TEXT_LENGTH_MAX
 `);
@@ -86,7 +86,7 @@ characters of a text in a destination or rule | ${ROUTES}/events.ts | TEXT_LENGT
 export const MORE_STREAMS = rows(`
 discarded drafts of a stream
   | src/core/state-machine/streams/drafts.ts | DISCARDED_MAX | STREAM_FULL
-size of the appends that wait for the log, on one node
+appends that wait for the log, on one node
   | src/runtime/streams/stream-service.ts | WAITING_BYTES_MAX | ${BUSY}
 handlers that wait for one stream
   | src/core/state-machine/streams/waiting-reads.ts | WAITING_MAX | ${BUSY}
@@ -96,13 +96,13 @@ messages that a step has written and Stet has not taken yet
 
 export const MORE_ACCESS = rows(`
 all stored tokens | src/security/auth/token-list.ts | TOKENS_BYTES_MAX | ${FULL}
-join tokens that have not expired | src/security/ca/authority.ts | INVITATIONS_MAX | TOKENS_FULL
+unexpired join tokens | src/security/ca/authority.ts | INVITATIONS_MAX | TOKENS_FULL
 host names in a certificate | src/security/ca/authority.ts | HOSTS_MAX | INVALID_ARGUMENT
 revoked certificates, at some 50 bytes for each name
   | src/security/ca/revocation-registry.ts | REVOCATIONS_BYTES_MAX | ${FULL}
 roles with limits of one person | src/security/oidc/person.ts | GRANTS_MAX | ROLE_MISSING
 patterns in one list of a role's rule | src/platform/config/role-rules-leaf.ts | PATTERNS_MAX
-sign-ins at a time, on one node | src/security/oidc/sign-in-service.ts | AT_ONCE_MAX | ${BUSY}
+concurrent sign-ins on one node | src/security/oidc/sign-in-service.ts | AT_ONCE_MAX | ${BUSY}
 `);
 
 export const CLUSTER = rows(`
@@ -114,16 +114,18 @@ objects in one listing of an object store
 export const ADMIN_REQUESTS = rows(`
 levels of JSON in a body | ${ADMIN}/bounded-json.ts | DEPTH_MAX
 ids in a batch or a bulk delete | ${ADMIN}/batch.ts | BATCH_IDS_MAX
-invocations in a page | ${ROUTES}/invocation-lists.ts | LIMIT_MAX
+invocations, objects or streams in a page | ${ROUTES}/invocation-lists.ts | LIMIT_MAX
 invocations whose payloads one request reads | ${ROUTES}/view-result.ts | IDS_MAX
 steps in a page of a journal | ${ROUTES}/view-journal.ts | STEPS_MAX
 bytes in the preview of a step | ${ROUTES}/view-journal.ts | PREVIEW_MAX
-objects in a page | ${ROUTES}/view-objects.ts | PAGE_MAX
-bytes in the preview of a value of state | ${ROUTES}/view-objects.ts | PREVIEW_MAX
-the same in the history of an object's state | ${ROUTES}/view-state-history.ts | PREVIEW_MAX
-streams in a page | ${ROUTES}/view-streams.ts | PAGE_MAX
-entries in a page of the audit log | ${ROUTES}/audit.ts | PAGE_MAX
-dead letters in a page | ${ROUTES}/dead-letters.ts | PAGE_MAX
+invocations, objects or streams in a page | ${ROUTES}/view-objects.ts | PAGE_MAX
+bytes in the preview of a state value, also in its history
+  | ${ROUTES}/view-objects.ts | PREVIEW_MAX
+bytes in the preview of a state value, also in its history
+  | ${ROUTES}/view-state-history.ts | PREVIEW_MAX
+invocations, objects or streams in a page | ${ROUTES}/view-streams.ts | PAGE_MAX
+audit entries or dead letters in a page | ${ROUTES}/audit.ts | PAGE_MAX
+audit entries or dead letters in a page | ${ROUTES}/dead-letters.ts | PAGE_MAX
 levels in the usage of a limit | ${ROUTES}/limit-usage.ts | LEVELS_MAX
 holders that it names | ${ROUTES}/limit-usage.ts | HOLDERS_MAX
 characters of the amount or idempotency key of a give-back
@@ -140,7 +142,7 @@ chained operators in SQL
   | src/api/introspection/dialect/expression-parser.ts | CHAIN_MAX | QUERY_INVALID
 chained joins or set operations in SQL
   | src/api/introspection/dialect/statement-reader.ts | CHAIN_MAX | QUERY_INVALID
-lists of one client that wait | src/api/introspection/introspection.ts | LIST_QUERIES_MAX | ${BUSY}
+waiting lists of one client | src/api/introspection/introspection.ts | LIST_QUERIES_MAX | ${BUSY}
 open streams of changes, on one node | ${ADMIN}/views/event-stream.ts | STREAMS_MAX | ${BUSY}
 clients that wait for changes, on one node
   | ${ADMIN}/views/live-responses.ts | CLIENTS_MAX | ${BUSY}

@@ -29,9 +29,8 @@ says that it is incomplete. The build takes about 140 s of CPU time per million 
 Calls come first: beside a busy node, building rests three quarters of the time.
 After a restart or a crash, the node resumes from the saved part. It deletes the index
 after a week without queries. With
-[\`admin.prebuild-sql-index\`](configuration.md#adminprebuild-sql-index), a node that has about
-50,000 invocations and 1 GiB of free memory builds the index in advance when it is not busy, and
-keeps it.
+[\`admin.prebuild-sql-index\`](configuration.md#adminprebuild-sql-index), a node that has 1 GiB of
+free memory builds the index in advance, and keeps it.
 
 Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you can: reading all
 journals takes [longer than in Restate](reference/performance.md#queries). A node that
@@ -67,7 +66,9 @@ column names. Stet refuses features that it lacks, such as structures and maps, 
 have 24 hours and times are in UTC.
 
 Tables are in the schema \`public\`; \`SHOW TABLES\`, \`DESCRIBE sys_invocation\` and \`EXPLAIN\`
-work as well. The column \`partition_key\` is the number that determines a row's partition.`;
+work as well. Columns are texts unless a type follows their name.`;
+
+const PARTITION_KEY = "partition_key";
 
 const TYPES: Readonly<Record<ColumnType, string>> = {
   text: "text",
@@ -83,7 +84,20 @@ const TYPES: Readonly<Record<ColumnType, string>> = {
 
 /** Every table with its columns. */
 export function sqlPage(): string {
-  return [INTRODUCTION, ...[...TABLES.values()].map(printTable)].join("\n\n");
+  return [INTRODUCTION, partitionKeyNote(), ...[...TABLES.values()].map(printTable)].join("\n\n");
+}
+
+/** Says once which tables have `partition_key`, in place of a row in each. */
+function partitionKeyNote(): string {
+  const hasKey = ({ columns }: AnyTable) => columns.some(({ name }) => name === PARTITION_KEY);
+  const hasFilters = ({ pushed }: AnyTable) => Object.keys(pushed).length > 0;
+  const exceptions = [...TABLES.values()].filter((each) => hasKey(each) !== hasFilters(each));
+  if (exceptions.some(hasKey)) throw new Error(`A table without fast filters has ${PARTITION_KEY}`);
+  const names = exceptions.map(({ name }) => `\`${name}\``);
+  return wrap(
+    `Tables with fast filters also have the column \`${PARTITION_KEY}\`, the number that ` +
+      `determines a row's partition. The exceptions are ${new Intl.ListFormat("en").format(names)}.`,
+  );
 }
 
 type Column = AnyTable["columns"][number];
@@ -99,27 +113,37 @@ const BASE_TABLES: Readonly<Record<string, string>> = {
 function printTable({ name, description, columns, pushed }: AnyTable): string {
   const keys = Object.values(pushed).map((column) => `\`${column}\``);
   const advice = keys.length === 0 ? "" : ` Fast filters: ${keys.join(", ")}.`;
-  const byLabel = Map.groupBy(columns, (column) => labelOf(column, name));
+  const described = columns.filter((column) => column.name !== PARTITION_KEY);
+  const byLabel = Map.groupBy(described, (column) => labelOf(column, name));
   const lists = [...byLabel]
     .filter(([label]) => label !== undefined)
     .map(([label, same]) => wrap(`${label} ${same.map((each) => `\`${each.name}\``).join(", ")}.`));
   return [
     `## ${name}`,
     wrap(`${sentence(description)}${advice}`),
-    table(["column", "type", "meaning"], (byLabel.get(undefined) ?? []).map(rowOf)),
+    table(["column", "meaning"], rowsOf(byLabel.get(undefined) ?? [])),
     ...(lists.length === 0 ? [] : [lists.join("\n")]),
   ].join("\n\n");
 }
 
-function rowOf({ name, type, description }: Column): string[] {
-  return [name, TYPES[type], description];
+/** Columns of the same type and meaning share a row. */
+function rowsOf(columns: readonly Column[]): string[][] {
+  return [...Map.groupBy(columns, meaningOf).values()].map((same) => {
+    const [{ type, description }] = same as [Column];
+    const names = same.map(({ name }) => name).join(", ");
+    return [type === "text" ? names : `${names} (${TYPES[type]})`, description];
+  });
+}
+
+function meaningOf({ type, description }: Column): string {
+  return `${TYPES[type]}: ${description}`;
 }
 
 /** Returns the words that introduce a column below the table, if it needs no row of its own. */
 function labelOf(column: Column, tableName: string): string | undefined {
-  if (column.name === "partition_key") return "It also has";
   const base = TABLES.get(BASE_TABLES[tableName] ?? "");
-  if (base?.columns.some((other) => rowOf(other).join() === rowOf(column).join())) {
+  const shared = base?.columns.find(({ name }) => name === column.name);
+  if (base !== undefined && shared !== undefined && meaningOf(shared) === meaningOf(column)) {
     return `It shares these columns with [${base.name}](#${base.name}):`;
   }
   const isUnused = /^Always (?:null|0)$/.test(column.description);
