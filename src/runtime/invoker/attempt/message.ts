@@ -47,15 +47,7 @@ export function advanceOnMessage(
   attempt: Attempt,
   frame: Frame | OversizeFrame,
 ): readonly AttemptAction[] {
-  if (frame.kind === "oversize") {
-    const size = `message of ${frame.bodyBytes} bytes`;
-    const message = `${size} is larger than the limit of ${attempt.context.bodyBytesMax} bytes`;
-    const cause = attemptFailureOf("RT0003", message);
-    // A job's failure contains its input, and each retry would run its code beyond its bound.
-    if (frame.type === CONTROL_TYPES.error && attempt.context.libraryOrder !== undefined)
-      return finishAttempt(attempt, { kind: "paused", cause });
-    return failAttempt(attempt, cause, RESET);
-  }
+  if (frame.kind === "oversize") return advanceOnOversize(attempt, frame);
   if (!attempt.hasHead) {
     return failAttempt(
       attempt,
@@ -72,6 +64,21 @@ export function advanceOnMessage(
     if (!(error instanceof WireFormatError)) throw error;
     return failAttempt(attempt, protocolViolation(malformed(frame.type, error.message)), RESET);
   }
+}
+
+function advanceOnOversize(
+  attempt: Attempt,
+  { type, bodyBytes }: OversizeFrame,
+): readonly AttemptAction[] {
+  const { bodyBytesMax, libraryOrder } = attempt.context;
+  const message = `message of ${bodyBytes} bytes is larger than the limit of ${bodyBytesMax} bytes`;
+  const cause = attemptFailureOf("RT0003", message);
+  if (libraryOrder === undefined) return failAttempt(attempt, cause, RESET);
+  // A job's failure contains its input, and each retry would run its code beyond its bound.
+  if (type === CONTROL_TYPES.error) return finishAttempt(attempt, { kind: "paused", cause });
+  // RT0003 is a library's last attempt, but any stray text of a host reads as a huge message.
+  const isKnown = (controlTypeName(type) ?? commandTypeName(type)) !== undefined;
+  return isKnown ? failAttempt(attempt, cause, RESET) : unexpected(attempt, type);
 }
 
 function malformed(type: number, reason: string): string {

@@ -185,6 +185,20 @@ describe("violations are cut at the edge", () => {
     expect(node.stream.isReset).toBe(true);
   });
 
+  test.each([
+    ["a host's stray text", Buffer.from("Internal Server Error"), "fail-attempt"],
+    ["a step's result", message(0x0005, new Uint8Array(101)), "pause"],
+    ["an output", message(0x0401, new Uint8Array(101)), "pause"],
+  ])("a library's oversize message that is %s", (_name, bytes, end) => {
+    const node = new FakeNode({ limits: { messageBytesMax: 100 } });
+    node.schema.libraryOrder = "2";
+    node.invoke();
+    node.stream.head();
+    node.stream.send(bytes);
+
+    expect(kindsOf(node.events).at(-1)).toBe(end);
+  });
+
   test("AwaitingOn is a violation before version 7", () => {
     const node = new FakeNode({ protocolVersionMax: 6 });
     node.invoke();

@@ -92,6 +92,7 @@ export class FakeSchema implements SchemaView {
   version = 1;
   options: HandlerOptions = OPTIONS;
   latest = DEPLOYMENT;
+  libraryOrder: string | undefined;
   readonly deployments = new Map<DeploymentId, ResolvedDeployment>();
 
   constructor() {
@@ -124,6 +125,7 @@ export class FakeSchema implements SchemaView {
       deploymentId: this.latest,
       revision: 1,
       options: this.options,
+      libraryOrder: this.libraryOrder,
       inputRules: [],
       ...(handler === "mark" && { failureOf: SERVICE.handler }),
       ...(handler === "markOther" && { failureOf: "other" }),
