@@ -79,7 +79,9 @@ export function acceptRequest(
   const { id, executionTimeMs } = request;
   const body = encodeInput(request.headers, request.payload);
   const inputBytes = countsJournalBytes(turn) ? body.length : undefined;
-  const metadata = metadataOf(turn, request, { submission, isExpiry, inputBytes });
+  const own = metadataOf(turn, request, { submission, isExpiry, inputBytes });
+  // The handler that the removed call has refused still has this id in its journal.
+  const metadata = existing?.metadata.hasRefusedBackend ? { ...own, hasRefusedBackend: true } : own;
   const sinks = sink === undefined ? [] : [sink];
   turn.state.journals.create(id);
   turn.state.journals.append(id, 0, { type: COMMAND_TYPES.input, body, appendedAtMs: turn.nowMs });

@@ -183,7 +183,8 @@ test.each(PAIRS)("the result of %s is kept from a send of %s", async (own, other
   expect(await lastEntry(partition, OTHER)).toContain("not found");
 });
 
-test.each(PAIRS)("a refused call of %s leaves its key free, but not for %s", async (own, other) => {
+/** Lets a limit refuse a call with the key of `CHARGE`. `send` uses that key again. */
+async function refuseCall(own: string | undefined) {
   const partition = await TestPartition.open(undefined, undefined, () => true);
   const send = (sequence: number, tenant: string | undefined) => {
     const flow = { limit: "model", cost: [], tenant };
@@ -195,6 +196,21 @@ test.each(PAIRS)("a refused call of %s leaves its key free, but not for %s", asy
   await partition.apply({ kind: "update-rules", rules: [closed] });
   await send(1, own);
   await partition.apply({ kind: "update-rules", rules: [] });
+  return { partition, send };
+}
+
+test("a tenant's new try is not killed with the backend's handler that it has refused", async () => {
+  const { partition, send } = await refuseCall("acme");
+  await charge(partition, OTHER, undefined);
+  await send(2, "acme");
+
+  await kill(partition, OTHER);
+
+  expect(await partition.status(CHARGE)).toBe("invoked");
+});
+
+test.each(PAIRS)("a refused call of %s leaves its key free, but not for %s", async (own, other) => {
+  const { partition, send } = await refuseCall(own);
 
   await send(2, other);
 
