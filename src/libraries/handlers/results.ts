@@ -31,14 +31,21 @@ export function encodeResult(owner: string, encode: () => Uint8Array, remedy = "
 /** This only warns, since many steps return such a value, as from `fetch`, and never use it. */
 export function warnIfEmptied(name: string, result: unknown): void {
   if (typeof result !== "object" || result === null) return;
-  // The result itself may be a proxy that throws for a symbol.
-  const type = Object.getPrototypeOf(result)?.[Symbol.toStringTag];
-  if (!emptiedTypes.has(type) || "toJSON" in result) return;
-  emptiedTypes.delete(type);
+  const type = typeWithoutJson(result);
+  if (!emptiedTypes.delete(type)) return;
   warn(
     `The step "${name}" has returned the type ${type}, whose content JSON does not keep. ` +
       "Return plain data or nothing, or give the step a serde",
   );
+}
+
+function typeWithoutJson(result: object): string {
+  try {
+    return "toJSON" in result ? "" : Reflect.get(result, Symbol.toStringTag);
+  } catch {
+    // A proxy or a getter of the user's has thrown, which must not fail a step that has run.
+    return "";
+  }
 }
 
 export function encodeStepResult(name: string, encode: () => Uint8Array): Uint8Array {

@@ -485,9 +485,11 @@ test("a step warns once of each type of result that JSON empties", async () => {
     {},
     { get: (all, name: string) => all[name.toLowerCase()] },
   );
+  const tagged = Object.create(Object.defineProperty({}, Symbol.toStringTag, { get: fail }));
 
   const { error } = await play("plain", async (context) => {
     await context.step("proxy", () => headers);
+    await context.stream("a").run("getter", () => tagged);
     await context.step("bytes", () => new Response("a").arrayBuffer());
     await context.step("again", () => new ArrayBuffer(1));
     await context.stream("a").run("response", () => new Response("a"));
