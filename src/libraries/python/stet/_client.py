@@ -22,7 +22,6 @@ from ._client_requests import (
 )
 from ._client_session import Session, Settings
 from ._options import names_options, refuse_unknown
-from ._running_steps import check_endless_wait
 from ._times import delay_of
 
 T = TypeVar("T")
@@ -102,7 +101,6 @@ class SyncInvocation(Generic[T]):
     _invocation: Invocation[T]
 
     def attach(self) -> T:
-        _check_wait(self._invocation._settings)
         return _run(self._invocation.attach())
 
     def status(self) -> InvocationStatus:
@@ -276,7 +274,6 @@ class SyncClient(_BaseClient):
         key: str | None = None,
         idempotency_key: str | None = None,
     ) -> T:
-        _check_wait(self._settings)
         return _run(self._call(handler, input, key, idempotency_key))
 
     @names_options()
@@ -313,11 +310,6 @@ def _run(coroutine: Coroutine[Any, Any, T]) -> T:
         result: T = end.value
         return result
     raise AssertionError("A blocking request has suspended")
-
-
-def _check_wait(settings: Settings) -> None:
-    if settings.timeout_seconds == math.inf:
-        check_endless_wait()
 
 
 def _service_of(handler: Any) -> str:

@@ -23,6 +23,7 @@ from ._client_requests import (
     exchange_blocking,
 )
 from ._ingress_url import URL, VARIABLE
+from ._running_steps import check_endless_wait
 
 TOKEN_VARIABLE = "STET_INGRESS_TOKEN"
 #: This outlasts a failover, and the restart of a single node.
@@ -87,6 +88,8 @@ class Session:
         self, request: Request, idempotency_key: str | None = None, *, may_take_long: bool = False
     ) -> bytes:
         """With `may_take_long`, the answer waits for a handler, so silence is no failure."""
+        if may_take_long and self._deadline == math.inf:
+            check_endless_wait(self._blocks)
         keyed = {} if idempotency_key is None else {"idempotency-key": idempotency_key}
         failures, outage_end = 0, math.inf
         age = _RetryAge()

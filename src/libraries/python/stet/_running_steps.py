@@ -28,9 +28,9 @@ _REQUEST_SECONDS_MAX = 4
 #: These are the defaults of a node, which end a silent step of an async handler.
 _TIMEOUTS = {"inactivity_timeout": timedelta(minutes=1), "abort_timeout": timedelta(minutes=10)}
 _ENDLESS_WAIT = (
-    "A handler waits for a result through a SyncClient without a timeout. That keeps its thread, "
-    "so many such waits would hang the process. Use send, call through the context of an async "
-    "def, or give the client a timeout"
+    "A plain function waits for a result through a client without a timeout. That keeps its "
+    "thread, so many such waits would hang the process. Call through the context of an async def. "
+    "Or give the client a timeout, and the call an idempotency_key that a retry repeats"
 )
 _logger = logging.getLogger("stet")
 
@@ -187,14 +187,14 @@ def begin_plain_handler(seconds_max: float) -> None:
         run.steps.keep_beating(run.abort, seconds_max)
 
 
-def check_endless_wait() -> None:
-    """Refuses a blocking wait without a timeout in a plain handler, and warns of one in a step.
+def check_endless_wait(blocks: bool) -> None:
+    """Refuses a wait without a timeout in a plain handler, and warns of a blocking one in a step.
 
     Steps of version 0.6.0 could wait like that, so they still may.
     """
     if _is_plain_handler.get():
         raise restate.TerminalError(_ENDLESS_WAIT)
-    if _run.get(None) is not None:
+    if blocks and _run.get(None) is not None:
         _warn_of_endless_wait()
 
 

@@ -75,6 +75,8 @@ def test_only_a_step_may_wait_for_a_call_without_a_timeout(
 
     def wait(way: str) -> str:
         timeout = timedelta(minutes=1) if way == "timeout" else None
+        if way == "async":
+            return asyncio.run(stet.Client(server.ingress).call(child, way))
         client = stet.SyncClient(server.ingress, timeout=timeout)
         return client.send(child, way).attach() if way == "attach" else client.call(child, way)
 
@@ -86,12 +88,18 @@ def test_only_a_step_may_wait_for_a_call_without_a_timeout(
     async def stepped(ctx: stet.Context, way: str) -> str:
         return await ctx.step("wait", wait, way)
 
+    @family.handler()
+    async def awaiting(ctx: stet.Context, way: str) -> str:
+        return await ctx.step("wait", lambda: stet.Client(server.ingress).call(child, way))
+
     with serving(create_app([family])) as url, running_server([f"--deployment={url}"]) as server:
-        for way in ("call", "attach"):
+        for way in ("call", "attach", "async"):
             with pytest.raises(stet.StetError, match="give the client a timeout"):
                 server.call(plain, way)
         assert (server.call(plain, "timeout"), wait("view")) == ("timeout", "view")
-        assert ("call" in children, _ENDLESS_WAIT in caplog.messages) == (False, False)
+        assert server.call(awaiting, "awaited") == "awaited"
+        assert not {"call", "async"} & {*children}
+        assert _ENDLESS_WAIT not in caplog.messages
 
         assert [server.call(stepped, way) for way in ("call", "attach")] == ["call", "attach"]
         assert caplog.messages.count(_ENDLESS_WAIT) == 1
