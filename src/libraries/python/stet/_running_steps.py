@@ -30,7 +30,8 @@ _TIMEOUTS = {"inactivity_timeout": timedelta(minutes=1), "abort_timeout": timede
 _ENDLESS_WAIT = (
     "A plain function waits for a result through a client without a timeout. That keeps its "
     "thread, so many such waits would hang the process. Call through the context of an async def. "
-    "Or give the client a timeout, and the call an idempotency_key that a retry repeats"
+    "Or give the client a timeout, and each call its own idempotency_key that a retry repeats, "
+    "such as f'{ctx.request().id}:{item}'"
 )
 _logger = logging.getLogger("stet")
 
