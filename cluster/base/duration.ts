@@ -1,20 +1,13 @@
 /** Durations as people write and read them: ISO 8601, or numbers with units. */
-import { assert } from "./assert.ts";
 import { DurationError } from "./duration-error.ts";
 import type { ParsedDuration } from "./duration-units.ts";
 import { parseFriendlyDuration } from "./friendly-duration.ts";
 import { parseIsoDuration } from "./iso-duration.ts";
 
+export { formatDuration } from "./format-duration.ts";
+
 const ISO_START = /^[+-]?[Pp]/;
 const NS_PER_MS = 1_000_000n;
-/** The units of a millisecond or more, with their lengths in milliseconds. */
-const PRINTED_UNITS = [
-  ["d", 86_400_000],
-  ["h", 3_600_000],
-  ["m", 60_000],
-  ["s", 1_000],
-  ["ms", 1],
-] as const;
 
 /**
  * Parses `PT1.5S`, `1h 30m`, `2 days`, `0`.
@@ -50,23 +43,6 @@ export function parseDuration(text: string): bigint {
 export function parseDurationMs(text: string): number {
   const nanoseconds = parseDuration(text);
   return Number(nanoseconds / NS_PER_MS) + Number(nanoseconds % NS_PER_MS) / Number(NS_PER_MS);
-}
-
-/**
- * Formats milliseconds, rounded to microseconds, in a form that `parseDuration` accepts: `1m 30s`.
- */
-export function formatDuration(durationMs: number): string {
-  assert(durationMs >= 0, "a duration is not negative");
-  const parts: string[] = [];
-  const us = Math.round((durationMs % 1) * 1_000);
-  let restMs = Math.floor(durationMs) + (us === 1_000 ? 1 : 0);
-  for (const [unit, unitMs] of PRINTED_UNITS) {
-    const count = Math.floor(restMs / unitMs);
-    restMs %= unitMs;
-    if (count > 0) parts.push(`${count}${unit}`);
-  }
-  if (us > 0 && us < 1_000) parts.push(`${us}us`);
-  return parts.length === 0 ? "0s" : parts.join(" ");
 }
 
 function inFriendlyFormat(text: string): ParsedDuration {

@@ -1,7 +1,7 @@
 /** The end of `stet connect`: it waits for the calls of its handlers, and reports on them. */
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
-import { formatDuration } from "#base/duration";
+import { formatDuration } from "#base/format-duration";
 import type { DialIn } from "./dial-in.ts";
 import type { ForwardedCall } from "./offered-streams.ts";
 

@@ -1,6 +1,6 @@
 /** Checks of options at run time, for programs that no compiler has checked. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
-import { printCompactDuration } from "#core/model/flow/rate-text";
+import { printCompactDuration } from "#base/format-duration";
 import { durationMs, UNIT_MS } from "#libraries/client/duration";
 
 export { refuseUnknown } from "#libraries/client/options";

@@ -3,6 +3,7 @@
  * and budgets.
  */
 
+import { printCompactDuration } from "#base/format-duration";
 import { shortenText } from "../encoding/shorten-text.ts";
 import type { Budget, FlowLimits, Rate } from "./flow.ts";
 import {
@@ -13,7 +14,6 @@ import {
   parseWholeMs,
   printAmount,
   printBudget,
-  printCompactDuration,
   printRate,
 } from "./rate-text.ts";
 

@@ -1,6 +1,7 @@
 /** Parses and prints rates, bursts and budgets. A parser returns an error message as a string. */
-import { formatDuration, parseDurationMs } from "#base/duration";
+import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
+import { printCompactDuration } from "#base/format-duration";
 import { type Budget, CALLS_UNIT, type Rate } from "./flow.ts";
 
 const FLOW_COUNT_MAX = 1_000_000_000_000_000;
@@ -110,11 +111,6 @@ export function estimateCalendarDurationDays(text: string): number | undefined {
   if (years === undefined && months === undefined) return undefined;
   const all = 12 * Number(years ?? 0) + Number(months ?? 0);
   return Math.round(365 * Math.floor(all / 12) + 30 * (all % 12)) + Number(days ?? 0);
-}
-
-/** Prints a duration as one word, so that a shell does not split it. */
-export function printCompactDuration(ms: number): string {
-  return formatDuration(ms).replaceAll(" ", "");
 }
 
 function splitAtSlash(text: string): { amount: string; period: string } | undefined {
