@@ -35,3 +35,24 @@ test.each([
 
   expect(await world.settle(waited.then(passedMs), 100_000)).toBe(seconds * 1_000);
 });
+
+test.each([
+  ["is down", { isAlive: false, storageState: "read-write" }, 55],
+  ["is gone for good", { isAlive: false, storageState: "gone" }, 0],
+  ["is alive", { isAlive: true, storageState: "read-write" }, 0],
+])("a node holds an unstored result while a peer %s", async (_, peer, seconds) => {
+  const { world, options } = surroundings();
+  const { clock, logger } = options;
+  const cluster = {
+    calls: { register() {} },
+    transport: { isAlive: () => true, onPeerChange() {} },
+    membership: { nodes: () => [peer] },
+  };
+  const host = { partitionIds: [0], processor: () => ({ hasUnappliedReports: true }) };
+  const stop = new StopCoordinator(stub({ cluster, host, logger, world: options }));
+  const startMs = clock.monotonicMs();
+
+  const waited = stop.awaitMissingPeers(startMs + 55_000).then(() => clock.monotonicMs() - startMs);
+
+  expect(await world.settle(waited, 100_000)).toBe(seconds * 1_000);
+});

@@ -28,6 +28,13 @@ test.each([ingest([1]), listProducers(1, {})])(
   },
 );
 
+test("only the signal of a link is kept from nodes of format 3", () => {
+  const signal = (ifOpen: boolean) => ({ kind: "append-signal", ifOpen }) as PartitionRequest;
+
+  expect(() => requireFormatForRequest(signal(true), 3)).toThrow("Signed links");
+  expect(() => requireFormatForRequest(signal(false), 3)).not.toThrow();
+});
+
 test("the message of a failure counts like a value", () => {
   const result = { kind: "failure", failure: { code: 500, message: "x".repeat(5_000) } };
 
