@@ -126,6 +126,20 @@ test("the event loop turns while a small page yields many megabytes", async () =
   expect(hadTurned).toBe(true);
 });
 
+test("a snapshot with 40 MB of large values yields each row once", async () => {
+  const values = Array.from({ length: 40 }, () => randomBytes(MB));
+  await store(values);
+  const snapshot = engine.snapshot();
+  let count = 0;
+
+  for await (const { key, value } of snapshot.iterate(ALL)) {
+    expect([...key, values[count]?.equals(value)]).toEqual([...keyOf(count++), true]);
+  }
+
+  await snapshot.release();
+  expect(count).toBe(40);
+});
+
 const NOISE = randomBytes(MB);
 
 async function deleteFrom(first: number): Promise<void> {
