@@ -199,6 +199,19 @@ describe("violations are cut at the edge", () => {
     expect(kindsOf(node.events).at(-1)).toBe(end);
   });
 
+  test("a library's oversize error pauses its call, also under a policy that kills", () => {
+    const node = new FakeNode({ limits: { messageBytesMax: 100 } });
+    const { options } = node.schema;
+    const retryPolicy = { ...options.retryPolicy, onMaxAttempts: "kill" } as const;
+    node.schema.options = { ...options, retryPolicy };
+    node.schema.libraryOrder = "2";
+    node.invoke();
+    node.stream.head();
+    node.stream.send(message(0x0002, new Uint8Array(101)));
+
+    expect(kindsOf(node.events).at(-1)).toBe("pause");
+  });
+
   test("AwaitingOn is a violation before version 7", () => {
     const node = new FakeNode({ protocolVersionMax: 6 });
     node.invoke();
