@@ -212,6 +212,15 @@ describe("violations are cut at the edge", () => {
     expect(kindsOf(node.events).at(-1)).toBe("pause");
   });
 
+  test("a plain SDK's oversize error is retried", () => {
+    const node = new FakeNode({ limits: { messageBytesMax: 100 } });
+    node.invoke();
+    node.stream.head();
+    node.stream.send(message(0x0002, new Uint8Array(101)));
+
+    expect(kindsOf(node.events)).toEqual(["fail-attempt"]);
+  });
+
   test("AwaitingOn is a violation before version 7", () => {
     const node = new FakeNode({ protocolVersionMax: 6 });
     node.invoke();
