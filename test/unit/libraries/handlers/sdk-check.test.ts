@@ -1,6 +1,6 @@
 // Each case changes one private part of the real SDK, as a later version might.
 import { afterEach, expect, test, vi } from "vitest";
-import { checkSdk } from "#libraries/handlers/sdk-check";
+import { checkSdk, requireKnownSdk } from "#libraries/handlers/sdk-check";
 
 type Methods = Record<string, (...parameters: unknown[]) => unknown>;
 
@@ -14,6 +14,14 @@ afterEach(() => void vi.restoreAllMocks());
 
 test("the installed SDK passes", async () => {
   await expect(checkSdk()).resolves.toBeUndefined();
+});
+
+test("a process asks for the SDK's version once, however many services it defines", () => {
+  const requests = vi.spyOn(globalThis, "Request");
+
+  for (let service = 0; service < 3; service++) requireKnownSdk();
+
+  expect(requests).toHaveBeenCalledOnce();
 });
 
 test.each([
