@@ -1,13 +1,9 @@
 /** The Restate error codes that the admin API returns or a node logs, with their meanings. */
 export const RESTATE_CODES = {
   RT0002: "The configuration cannot be used",
-  RT0004: "An address cannot be bound",
-  RT0005: "The database is locked by another process",
-  RT0009: "The storage has no or another format version",
   RT0021: "The inactivity timeout does not apply to request-response deployments",
   RT0022: "The journal retention was clamped to the configured limit",
   META0003: "The deployment cannot be discovered",
-  META0004: "The address is registered already",
   META0005: "The service name is reserved",
   META0006: "The new revision of a service is not compatible",
   META0009: "The subscription is not valid",

@@ -63,9 +63,9 @@ An error has a code, a message with details and, in answers to requests, a statu
 - Commands of \`stet\` print the message, then the code and what to do.
 - The log has the code in the field \`code\`.
 
-Each entry begins with the error's status and its code of Restate, if it has them. After a
-*retryable* error, or the status 429 or 503, the same request may succeed later. You can always send
-a call with an \`idempotency-key\` again: it runs once.`;
+Most entries begin with the error's status and its code of Restate. Errors of snapshots and nodes
+can also cause a 503. After a *retryable* error, or the status 429 or 503, the same request may
+succeed later. You can always send a call with an \`idempotency-key\` again: it runs once.`;
 
 /** Every error, what it means and what to do. */
 export function errorsPage(): string {

@@ -384,7 +384,7 @@ const ADMIN: readonly Limit[] = [
     "PAYLOAD_TOO_LARGE",
   ],
   [
-    "signed-in people",
+    "sign-in sessions",
     ["src/security/oidc/session-registry.ts", "SESSIONS_MAX"],
     "the oldest sessions end",
   ],

@@ -38,7 +38,7 @@ Stet comes with [alerts and dashboards](../deploy/README.md#monitoring).
 - Unless its entry names a type, a metric is a *counter* if it ends in \`_total\`, else a *gauge*.
 - A *summary* has quantiles over the last 30 to 60 s, which you cannot add up over nodes. Where that
   is common, there is also a *histogram*, whose name ends in \`_hist\`.
-- Durations are in seconds.
+- Durations are in seconds, unless named \`micros\`.
 
 A *partition* is a part of all keys. Several nodes have a *replica* of it, and one of them
 *leads*: it serves the calls. The replicas of one partition are a *group*; the documents of the

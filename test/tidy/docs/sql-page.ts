@@ -29,8 +29,8 @@ says that it is incomplete. The build takes about 140 s of CPU time per million 
 Calls come first: beside a busy node, building rests three quarters of the time.
 After a restart or a crash, the node resumes from the saved part. It deletes the index
 after a week without queries. With
-[\`admin.prebuild-sql-index\`](configuration.md#adminprebuild-sql-index), a node that has 1 GiB of
-free memory builds the index in advance, and keeps it.
+[\`admin.prebuild-sql-index\`](configuration.md#adminprebuild-sql-index), a node with about 50,000
+invocations and 1 GiB of free memory builds the index when it is not busy, and keeps it.
 
 Name an invocation in queries of \`sys_journal\` and \`sys_step\` where you can: reading all
 journals takes [longer than in Restate](reference/performance.md#queries). A node that
@@ -66,7 +66,7 @@ column names. Stet refuses features that it lacks, such as structures and maps, 
 have 24 hours and times are in UTC.
 
 Tables are in the schema \`public\`; \`SHOW TABLES\`, \`DESCRIBE sys_invocation\` and \`EXPLAIN\`
-work as well. Columns are texts unless a type follows their name.`;
+work as well. Columns are texts unless their row or list names a type.`;
 
 const PARTITION_KEY = "partition_key";
 
