@@ -242,14 +242,16 @@ export class StreamSimulation {
 
   /**
    * Writes a stream of the crowd, and then reads it. Only one node is asked to close it, so that a
-   * node whose writes are stuck does not go unnoticed.
+   * node whose writes are stuck does not go unnoticed. A node that is gone for good is replaced.
    */
   async #joinCrowd(chat: Chat, delayMs: number): Promise<void> {
     await this.#client.insist(chat.address, { kind: "ensure" });
     await this.#client.pause(delayMs);
     await this.#append(chat, "once", this.#world.nowMs + CROWD.durationMs);
-    const [close, server] = [appendOf([], { closes: true }), this.#client.anyServer()];
-    while ((await this.#client.write(chat.address, close, server)) === undefined);
+    const close = appendOf([], { closes: true });
+    let server = this.#client.anyServer();
+    while ((await this.#client.write(chat.address, close, server)) === undefined)
+      if (server.isRetired) server = this.#client.anyServer();
     await this.#follow(chat, this.#cluster.servers[0] as SimServer, "committed");
   }
 
