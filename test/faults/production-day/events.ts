@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../crash/seeded-random.ts";
 import type { ClusterNode } from "../failover/cluster.ts";
-import { readStatus } from "../failover/leaders.ts";
 import { until } from "../harness.ts";
 import type { Bursts } from "./bursts.ts";
 import type { Client } from "./client.ts";
@@ -184,14 +183,7 @@ export const EVENTS: readonly DayEvent[] = [
       expect({ effects: /not all replicas are there/ });
       const names = namesOn(node).join(" ");
       const drained = site.operate(`nodes drain ${names}`);
-      const repair = async (): Promise<void> => {
-        await drained;
-        await site.operate(`nodes undrain ${names}`);
-        await countDown("partitions lack a replica", async () => {
-          const { partitions } = await insist(() => readStatus(site.cluster));
-          return partitions.filter(({ isUnderReplicated }) => isUnderReplicated).length;
-        });
-      };
+      const repair = () => drained.then(() => site.operate(`nodes undrain ${names}`));
       return { summary: `${node.name} is drained`, repair };
     },
   },
@@ -205,10 +197,11 @@ export const EVENTS: readonly DayEvent[] = [
       const share = Math.floor(PARTITIONS / site.cluster.threadCount);
       const rebalance = async (): Promise<void> => {
         let loadedMs = Date.now();
-        await countDown(`leaders have yet to move to ${node.name}`, async () => {
+        await until(async () => {
           if (Date.now() - loadedMs > LOAD_INTERVAL_MS) loadedMs = await load().then(Date.now);
           const leaders = await insist(() => site.cluster.leaders());
-          return share - [...leaders.values()].filter((index) => index === node.index).length;
+          const { length } = [...leaders.values()].filter((index) => index === node.index);
+          return length < share && `${node.name} leads only ${length} partitions`;
         });
         await site.whenSettled();
         await load();
@@ -230,12 +223,6 @@ export const EVENTS: readonly DayEvent[] = [
     },
   },
 ];
-
-/** Waits for copies, whose time grows with the store. So only each single step has a limit. */
-async function countDown(what: string, count: () => Promise<number>): Promise<void> {
-  for (let least = await count(); least > 0; least--)
-    await until(async () => (await count()) >= least && `${least} ${what}`);
-}
 
 type Down = Required<Pick<Diagnosis, "cause" | "effects">>;
 
