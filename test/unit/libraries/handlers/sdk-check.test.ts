@@ -1,6 +1,6 @@
 // Each case changes one private part of the real SDK, as a later version might.
 import { afterEach, expect, test, vi } from "vitest";
-import { checkSdk, requireKnownSdk } from "#libraries/handlers/sdk-check";
+import { checkSdk } from "#libraries/handlers/sdk-check";
 
 type Methods = Record<string, (...parameters: unknown[]) => unknown>;
 
@@ -16,7 +16,10 @@ test("the installed SDK passes", async () => {
   await expect(checkSdk()).resolves.toBeUndefined();
 });
 
-test("a process asks for the SDK's version once, however many services it defines", () => {
+test("a process asks for the SDK's version once, however many services it defines", async () => {
+  // Other files of this process may have used the shared module already.
+  const fresh = `${import.meta.resolve("#libraries/handlers/sdk-check")}?fresh`;
+  const { requireKnownSdk } = await import(fresh);
   const requests = vi.spyOn(globalThis, "Request");
 
   for (let service = 0; service < 3; service++) requireKnownSdk();
