@@ -22,6 +22,8 @@ export type ByteSocket = Duplex & {
 
 /** The callbacks through which `SocketWriter` notifies its connection. */
 export interface SocketWriterOwner {
+  /** Gets the whole frames of a write just before it, and returns those that may be sent. */
+  beforeWrite?(chunks: readonly Uint8Array[]): readonly Uint8Array[];
   /** A write has completed, so the buffer has capacity for DATA again. */
   onWritten(): void;
   /** The output exceeds `OUTPUT_BYTES_FATAL` because the peer does not read it. */
@@ -66,6 +68,11 @@ export class SocketWriter {
     setImmediate(flushWriter, this);
   }
 
+  /** Writes the buffered frames before the next event, instead of at the end of the turn. */
+  hurry(): void {
+    process.nextTick(flushWriter, this);
+  }
+
   /**
    * Sends the remaining output, then closes the socket. After `timeoutMs` it closes the socket
    * regardless.
@@ -91,7 +98,8 @@ export class SocketWriter {
       return;
     }
     this.bytesSent += this.output.bytes;
-    const chunks = this.output.take();
+    const taken = this.output.take();
+    const chunks = this.#owner.beforeWrite?.(taken) ?? taken;
     const first = chunks[0] as Uint8Array;
     const written = chunks.length === 1 ? tryWriteSocket(this.#socket, first) : 0;
     if (written < first.length) {

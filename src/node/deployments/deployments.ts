@@ -152,6 +152,7 @@ export class DeploymentClients {
       observer,
       reach: this.reach,
       hasStalled: () => this.#stalls.hasStalled(),
+      countStalls: () => this.#stalls.count(),
       tracer: options.tracer,
       trials: this.trials,
       schema,

@@ -14,6 +14,7 @@ export class StallWatch {
   /** It is undefined while the node has no peers. */
   #ranAtMs: number | undefined;
   #doubtsUntilMs = 0;
+  #count = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -24,11 +25,19 @@ export class StallWatch {
     this.#ranAtMs = hasPeers ? this.#clock.monotonicMs() : undefined;
   }
 
+  count(): number {
+    this.hasStalled();
+    return this.#count;
+  }
+
   /** Input that has waited during a stall may be handled before any timer notices that. */
   hasStalled(): boolean {
     if (this.#ranAtMs === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - this.#ranAtMs > GAP_MS) this.#doubtsUntilMs = nowMs + DOUBT_MS;
+    if (nowMs - this.#ranAtMs > GAP_MS) {
+      this.#doubtsUntilMs = nowMs + DOUBT_MS;
+      this.#count++;
+    }
     this.#ranAtMs = nowMs;
     return nowMs < this.#doubtsUntilMs;
   }

@@ -327,7 +327,8 @@ export class Http2Connection
     exchange.sendWindow -= bytes;
     this.#writer.output.writeData(exchange.id, range, exchange.lastFrame);
     this.#receiver.guard.earn(FRAMES_PER_DATA_FRAME);
-    this.#writer.schedule();
+    if (exchange.isUrgent) this.#writer.hurry();
+    else this.#writer.schedule();
   }
 
   /**

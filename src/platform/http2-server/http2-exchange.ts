@@ -33,6 +33,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   sendWindow: number;
   /** True while the connection has this stream on its list of waiting senders. */
   isParked = false;
+  /** See `StreamedResponse`. */
+  isUrgent = false;
   /**
    * The position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set
    * on it.
@@ -203,6 +205,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
 
   async stream(response: StreamedResponse): Promise<void> {
     if (this.#isAnswered || this.#isOver) return;
+    this.isUrgent = response.isUrgent === true;
     this.#begin(response, undefined);
     try {
       if (this.#mayHaveBody(response.status)) await sendResponseParts(response, this);

@@ -8,6 +8,8 @@ export interface StreamedResponse {
    * when `signal` aborts, which means that the client has disconnected.
    */
   parts(signal: AbortSignal): AsyncIterable<Uint8Array>;
+  /** True if a part must not wait for the end of the event loop's turn, to share a write. */
+  readonly isUrgent?: boolean | undefined;
   /**
    * An optional hook around each wait for a slow client, for example to add a timeout. `drained`
    * resolves when the client can take more. If the hook rejects, the response is aborted.

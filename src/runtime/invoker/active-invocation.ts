@@ -104,6 +104,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
    * confirmed that it is still the leader; see `confirm-lead.ts`.
    */
   heldStream: AttemptStream | undefined;
+  /** The process had stalled this often when the current attempt began. */
+  stallsAtStart: number | undefined;
 
   /** Number of journal entries when the current attempt began. */
   journalLength = 0;

@@ -77,6 +77,8 @@ export interface InvokerOptions {
   readonly reach?: DeploymentReach;
   /** True for a while after the process has stood still. Other nodes may lead by then. */
   readonly hasStalled?: () => boolean;
+  /** Returns how often the process has stood still so far. */
+  readonly countStalls?: () => number;
   readonly observer?: InvokerObserver;
   readonly tracer?: AttemptTracer | undefined;
   /** Counts the outcomes on both sides of running gradual releases. */

@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { expect } from "vitest";
 import { eventually } from "#fixtures/eventually";
@@ -124,6 +124,19 @@ export async function deployJobs(admin: string, host = "127.0.0.1"): Promise<() 
   return () => {
     for (const server of servers) server.close();
   };
+}
+
+/** Serves `Late`, as a worker that leaves new connections in its backlog while it is busy. */
+export async function serveLate(host: string) {
+  const pay = (context: restate.Context) => context.run(() => count("late")).then(() => "paid");
+  const services = [restate.service({ name: "Late", handlers: { pay } })];
+  const server = createHttp2Server(restate.createEndpointHandler({ services, logger() {} }));
+  const accept = (socket: Socket) => void server.emit("connection", socket);
+  const state = { isBusy: false, backlog: [] as Socket[] };
+  const listener = createTcpServer((it) => (state.isBusy ? state.backlog.push(it) : accept(it)));
+  await once(listener.listen(0, host), "listening");
+  const uri = `http://${host}:${(listener.address() as AddressInfo).port}`;
+  return Object.assign(state, { uri, accept, close: () => void listener.close() });
 }
 
 /** Sends a call, and resolves with its id once its step has started. */

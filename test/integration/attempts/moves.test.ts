@@ -5,7 +5,7 @@ import { eventually } from "#fixtures/eventually";
 import { runBuilt } from "#fixtures/run-built";
 import { exchange } from "#fixtures/webhooks";
 import { type ClusterNode, TestCluster } from "../../faults/failover/cluster.ts";
-import { begin, deployJobs, finish, resultOf, startsOf } from "./jobs.ts";
+import { begin, deployJobs, finish, resultOf, serveLate, startsOf } from "./jobs.ts";
 
 const HANDLERS = ["Jobs/awaited", "Jobs/beside", "Jobs/announced", "Plain/awaited"];
 
@@ -117,6 +117,27 @@ test("steps that are older than three seconds outlive a freeze in which they end
 
   await checked;
   await cluster.waitUntilSettled();
+});
+
+test("a thawed leader drops a request that has waited for its connection", async () => {
+  const frozen = await findLeader();
+  const worker = await serveLate(cluster.network.deploymentHost);
+  cluster.onClose(worker.close);
+  await cluster.register(worker.uri);
+  worker.isBusy = true;
+  const { json } = await exchange("POST", `${ingressOf(after(frozen))}/Late/pay/send`);
+  await eventually(() => expect(worker.backlog.length).toBeGreaterThan(0));
+
+  cluster.freeze(frozen.index, "SIGSTOP");
+  await sleep(100);
+  worker.isBusy = false;
+  expect(await resultOf(ingressOf(after(frozen)), json.invocationId)).toBe("paid");
+  worker.backlog.forEach(worker.accept);
+  await sleep(100);
+  cluster.freeze(frozen.index, "SIGCONT");
+  await cluster.waitUntilSettled();
+
+  expect(startsOf("late")).toBe(1);
 });
 
 test("the steps of a former leader that dies run again", async () => {

@@ -2,7 +2,7 @@
 // Peers are node:http2 and node:http servers on loopback.
 import type { Readable, Writable } from "node:stream";
 
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
@@ -119,6 +119,50 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
       expect(recorder.body.toString()).toBe("ab");
     });
   }
+
+  test.each([
+    ["new", 10, "sent"],
+    ["new", 300_000, "dropped"],
+    ["used", 300_000, "sent"],
+    ["used", 10, "dropped"],
+  ])("on a %s connection, a guard holds %i bytes, which are then %s", async (age, size, fate) => {
+    const received = new Map<string, number>();
+    handler = ({ path, respond, request, response }) => {
+      request.on("data", ({ length }) => received.set(path, (received.get(path) ?? 0) + length));
+      respond(200, {});
+      request.pipe(response);
+    };
+    await transport.close();
+    transport = connect(peer?.port ?? 0, { connectionsMax: 1 });
+    const body = patternBytes(size);
+    const echoAnother = async () => {
+      const { recorder, stream } = post();
+      stream.write(body);
+      stream.end();
+      await recorder.over();
+      expect(recorder.body.equals(body)).toBe(true);
+    };
+    if (age === "used") await echoAnother();
+    const hold = Promise.withResolvers<void>();
+    const whenSendable = vi.fn((): Promise<void> | undefined => hold.promise);
+    const recorder = new Recorder();
+    const request = { method: "POST", path: "/held", headers: [], whenSendable } as const;
+    const stream = transport.open(request, recorder);
+
+    stream.write([body.subarray(0, 3), body.subarray(3, -3), body.subarray(-3)]);
+    if (age === "new") stream.end();
+    await Promise.all([echoAnother(), until(() => whenSendable.mock.calls.length > 0)]);
+    stream.end();
+    await echoAnother();
+    expect(received.get("/held")).toBeUndefined();
+    if (fate === "dropped") stream.reset();
+    whenSendable.mockReturnValue(undefined);
+    hold.resolve();
+    await Promise.all([echoAnother(), fate === "sent" && recorder.over()]);
+
+    expect(received.get("/held")).toBe(fate === "sent" ? size : undefined);
+    expect(recorder.body.equals(body)).toBe(fate === "sent");
+  });
 
   test("a request and its response pass unchanged", async () => {
     const seen: Record<string, unknown>[] = [];

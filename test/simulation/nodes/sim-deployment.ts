@@ -3,6 +3,7 @@ import { DISCOVERY_PATH, invocationContentType } from "#core/service-protocol/in
 import {
   type RequestStream,
   type StreamHandlers,
+  sendGuarded,
   type Transport,
   TransportError,
   type TransportRequest,
@@ -202,6 +203,8 @@ class SimStream implements RequestStream {
   readonly #parts: StreamParts;
   #runner: HandlerRunner | undefined;
   #toHandler: (() => void)[] = [];
+  /** These wait for the guard of the request, after a freeze of its node. */
+  #held: (() => void)[] = [];
   #toServer: (() => void)[] = [];
   /** The server does not want to hear any more. */
   #isServerGone = false;
@@ -257,6 +260,7 @@ class SimStream implements RequestStream {
   }
 
   reset(): void {
+    this.#held = [];
     if (this.#isServerGone) return;
     this.#isServerGone = true;
     this.#loseHandler(this.#delayMs());
@@ -321,7 +325,11 @@ class SimStream implements RequestStream {
 
   #sendToHandler(run: () => void): void {
     const { world } = this.#parts.deployment;
-    this.#pass(this.#toHandler, (next) => world.after(this.#delayMs(), next), run);
+    if (this.#held.push(run) > 1) return;
+    sendGuarded(this.#parts.request.whenSendable, () => {
+      for (const each of this.#held.splice(0))
+        this.#pass(this.#toHandler, (next) => world.after(this.#delayMs(), next), each);
+    });
   }
 
   /** Each event delivers whatever is first, so nothing overtakes. */

@@ -33,3 +33,14 @@ test("a node without peers has no successor to fear", () => {
 
   for (nowMs of [0, 9_000]) expect(watch.hasStalled()).toBe(false);
 });
+
+test("each stall counts once, also before the next tick", () => {
+  let nowMs = 0;
+  const watch = new StallWatch({ nowMs: () => 0, monotonicMs: () => nowMs });
+  watch.tick(true);
+
+  const counts = [];
+  for (nowMs of [1_000, 3_000, 3_001, 5_000]) counts.push(watch.count());
+
+  expect(counts).toEqual([0, 1, 1, 2]);
+});

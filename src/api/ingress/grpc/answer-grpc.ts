@@ -192,7 +192,9 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
       authorizer.pace(read(onTooLarge), pass.identity, signal);
     return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));
   };
-  return streamGrpcResponse(format, answer, headers);
+  // A freeze must not fall between the check that this node leads and the write to a worker.
+  const isUrgent = request.operation === INGRESS_OPERATIONS.serve;
+  return { ...streamGrpcResponse(format, answer, headers), isUrgent };
 }
 
 async function* inOnePart(body: Uint8Array): AsyncGenerator<Uint8Array> {

@@ -15,6 +15,9 @@ import {
   toDialInHeaders,
 } from "./part.ts";
 
+/** The request's guard cannot hold back a part that the server has taken, so parts are small. */
+const PART_BYTES_MAX = 64 * 1024;
+
 /**
  * One request and its response. It waits for a stream from the handlers, and is then sent over it.
  */
@@ -26,6 +29,7 @@ export class DialInExchange implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #onOver: () => void;
   readonly #onReceived: TransportRequest["onReceived"];
+  readonly #whenSendable: TransportRequest["whenSendable"];
   readonly #waiting: DialInPart[];
   #waitingBytes = 0;
   #needsDrain = false;
@@ -42,6 +46,7 @@ export class DialInExchange implements RequestStream {
     this.#onOver = onOver;
     const { method, path, staticHeaders = [], onReceived } = request;
     this.#onReceived = onReceived;
+    this.#whenSendable = request.whenSendable;
     const headers = toDialInHeaders([...staticHeaders, ...request.headers]);
     if (onReceived !== undefined) headers.push({ name: RECEIPT_HEADER, value: "true" });
     this.#waiting = [{ head: { method, path, headers } }];
@@ -61,7 +66,8 @@ export class DialInExchange implements RequestStream {
     if (this.#isOver) return true;
     for (const bytes of data instanceof Uint8Array ? [data] : data) {
       this.#waitingBytes += bytes.length;
-      this.#send({ data: bytes });
+      for (let start = 0; start < bytes.length; start += PART_BYTES_MAX)
+        this.#send({ data: bytes.subarray(start, start + PART_BYTES_MAX) });
     }
     this.#needsDrain = this.#waitingBytes > WRITE_HIGH_WATER_BYTES;
     return !this.#needsDrain;
@@ -93,7 +99,9 @@ export class DialInExchange implements RequestStream {
   /** Yields the parts to send to the handlers, until the exchange ends. */
   async *outgoing(): AsyncGenerator<DialInPart> {
     while (!this.#isOver) {
-      const part = this.#waiting.shift();
+      const allowed = this.#waiting[0]?.data && this.#whenSendable?.();
+      void allowed?.then(() => this.#wakeSender?.());
+      const part = allowed === undefined ? this.#waiting.shift() : undefined;
       if (part !== undefined) {
         this.#waitingBytes -= part.data?.length ?? 0;
         yield part;

@@ -20,7 +20,7 @@ import {
 } from "./attempt-plan.ts";
 import { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
-import { confirmLeadIfLate } from "./confirm-lead.ts";
+import { confirmLeadIfLate, guardAgainstStalls } from "./confirm-lead.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { longWithOrderHeader } from "./order-header.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
@@ -84,6 +84,7 @@ export class AttemptStarter {
       return;
     }
     active.startedAtMs = this.#options.clock.monotonicMs();
+    active.stallsAtStart = this.#options.countStalls?.();
     const confirmed = confirmLeadIfLate(active, this.#options);
     if (confirmed === undefined) this.#readInput(active);
     else this.#whenRead(active, confirmed, () => this.#readInput(active));
@@ -190,19 +191,6 @@ export class AttemptStarter {
     if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
     const shared = { limits: environment.limits, resolveCommand };
     const context = attemptContextOf(active.invocationId, input, plan, shared);
-    const request = calls.requestOf({
-      deployment,
-      version,
-      invocationId: active.invocationId,
-      target: input.target,
-      traceParent: active.traceParent,
-      number: active.attemptCount,
-      failedCount: active.host.storesOwnFailures?.() ? (active.retry.ownFailures ?? 0) : undefined,
-      isOfLibrary: plan.libraryOrder !== undefined,
-      lostCount: active.retry.lostCount ?? 0,
-      isPatient: active.retry.isPatient ?? false,
-      refusedPermits: active.limits?.grant?.refusedPermits,
-    });
     const replay = encodeReplay(active.invocationId, input, {
       version,
       libraryOrder: plan.libraryOrder,
@@ -228,6 +216,20 @@ export class AttemptStarter {
       mode,
     };
     const stream = new AttemptStream(parts, environment);
+    const request = calls.requestOf({
+      deployment,
+      version,
+      invocationId: active.invocationId,
+      target: input.target,
+      traceParent: active.traceParent,
+      number: active.attemptCount,
+      failedCount: active.host.storesOwnFailures?.() ? (active.retry.ownFailures ?? 0) : undefined,
+      isOfLibrary: plan.libraryOrder !== undefined,
+      lostCount: active.retry.lostCount ?? 0,
+      isPatient: active.retry.isPatient ?? false,
+      refusedPermits: active.limits?.grant?.refusedPermits,
+      whenSendable: guardAgainstStalls(active, stream, this.#options),
+    });
     stream.isLimited = active.limits !== undefined;
     active.stream = stream;
     active.phase = "running";

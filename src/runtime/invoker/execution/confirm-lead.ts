@@ -6,6 +6,8 @@
  */
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
+import type { SendGuard } from "../transport/transport.ts";
+import type { AttemptStream } from "./attempt-stream.ts";
 
 /**
  * A grant younger than this needs no leadership check, since no new leader is elected so quickly.
@@ -19,7 +21,7 @@ const FRESH_MS = 200;
 const LATE_ANSWERS_MAX = 3;
 const RETRY_MS = 50;
 
-type Timing = Pick<InvokerOptions, "clock" | "scheduler" | "hasStalled">;
+type Timing = Pick<InvokerOptions, "clock" | "scheduler" | "hasStalled" | "countStalls">;
 
 /**
  * Confirms that this node still leads if the invocation's last admission by a rate or budget (its
@@ -46,6 +48,30 @@ export function holdUntilConfirmed(active: ActiveInvocation, timing: Timing): vo
     if (active.heldStream === stream) active.heldStream = undefined;
     if (active.stream === stream) for (const call of active.pendingCalls.splice(0)) call(stream);
   });
+}
+
+/**
+ * Returns the guard for the bytes that wait in the transport of a stream, which may be for much
+ * longer than `hasStalled` lasts. After each stall it holds them until the lead is confirmed, and
+ * drops them if the attempt has ended by then.
+ */
+export function guardAgainstStalls(
+  active: ActiveInvocation,
+  stream: AttemptStream,
+  timing: Timing,
+): SendGuard {
+  let knownCount = active.stallsAtStart;
+  let confirmed: Promise<void> | undefined;
+  return () => {
+    const count = timing.countStalls?.();
+    if (count === knownCount || confirmed !== undefined) return confirmed;
+    knownCount = count;
+    confirmed = confirmLead(active, timing).then(() => {
+      confirmed = undefined;
+      if (active.stream !== stream) stream.close();
+    });
+    return confirmed;
+  };
 }
 
 /**

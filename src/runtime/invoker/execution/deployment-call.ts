@@ -49,6 +49,7 @@ export interface AttemptRequestInfo {
   readonly isOfLibrary?: boolean;
   readonly lostCount?: number;
   readonly isPatient?: boolean;
+  readonly whenSendable?: TransportRequest["whenSendable"];
   readonly refusedPermits?: RefusedPermits | undefined;
 }
 
@@ -86,6 +87,7 @@ export class AttemptRequestBuilder {
       staticHeaders: this.#staticHeaders(cached, info.version),
       headers,
       isPatient: info.isPatient,
+      whenSendable: info.whenSendable,
     };
   }
 

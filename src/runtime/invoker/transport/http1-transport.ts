@@ -28,7 +28,9 @@ import { tlsOptions } from "./own-http2/socket.ts";
 import {
   describeNetworkError,
   type RequestStream,
+  type SendGuard,
   type StreamHandlers,
+  sendGuarded,
   type Transport,
   TransportError,
   type TransportRequest,
@@ -112,7 +114,7 @@ export class Http1Transport implements Transport {
         this.#continues.noteResponse(onReceived !== undefined, response, performance.now());
       });
       if (onReceived !== undefined) stream.awaitContinue(sent, onReceived);
-      stream.start(sent, this.#options.connectTimeoutMs);
+      stream.start(sent, this.#options.connectTimeoutMs, request.whenSendable);
       if (request.takesBrokenHead === true) stream.takeBrokenHead();
     } catch (cause) {
       const message = `Request cannot be sent: ${errorMessage(cause)}`;
@@ -186,6 +188,8 @@ class Http1Stream implements RequestStream {
   #startedAtMs: number | undefined;
   #isReceived = false;
   #isConnecting = false;
+  /** True while the socket holds the request back. The request's end would uncork it. */
+  #isCorked = false;
   #isOver = false;
   #isEnded = false;
   #isPaused = false;
@@ -208,7 +212,7 @@ class Http1Stream implements RequestStream {
     return this.#request?.writableLength ?? 0;
   }
 
-  start(request: ClientRequest, connectTimeoutMs: number): void {
+  start(request: ClientRequest, connectTimeoutMs: number, guard: SendGuard | undefined): void {
     this.#request = request;
     request.setNoDelay(true);
     request.on("response", (response) => this.#onResponse(response));
@@ -222,8 +226,12 @@ class Http1Stream implements RequestStream {
       if (this.#response?.complete !== true) this.fail(lost(undefined));
     });
     request.on("socket", (socket) => {
+      socket.cork();
+      this.#isCorked = true;
+      const uncork = () => this.#uncork(socket);
       if (!socket.connecting) {
         this.#measureStart(socket);
+        sendGuarded(guard, uncork);
         return;
       }
       this.#watchConnection(socket);
@@ -236,9 +244,17 @@ class Http1Stream implements RequestStream {
       socket.once(connected, () => {
         this.#isConnecting = false;
         this.#connectTimer?.cancel();
+        sendGuarded(guard, uncork);
       });
     });
     if (request.method === "POST") request.flushHeaders();
+  }
+
+  #uncork(socket: Socket): void {
+    if (this.#isOver) return;
+    this.#isCorked = false;
+    socket.uncork();
+    if (this.#isEnded) this.#request?.end();
   }
 
   /**
@@ -307,7 +323,7 @@ class Http1Stream implements RequestStream {
   end(): void {
     if (this.#isOver || this.#isEnded) return;
     this.#isEnded = true;
-    this.#request?.end();
+    if (!this.#isCorked) this.#request?.end();
   }
 
   reset(): void {

@@ -25,6 +25,7 @@ import {
   type RequestStream,
   type ResponseHeaders,
   type StreamHandlers,
+  sendGuarded,
   type Transport,
   TransportError,
   type TransportRequest,
@@ -214,6 +215,7 @@ export class NodeHttp2Transport implements Transport {
         ? abandonedConnectionError(session.streamsOpened)
         : undefined,
     );
+    sendGuarded(request.whenSendable, () => stream.sendBody(inner));
   }
 
   #connect(): void {
@@ -370,6 +372,8 @@ class NodeHttp2Stream implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #sendQueueBytesMax: number;
   #inner: ClientHttp2Stream | undefined;
+  /** This is the same stream, once the body may be written to it. */
+  #body: ClientHttp2Stream | undefined;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
   #isEnded = false;
@@ -412,6 +416,11 @@ class NodeHttp2Stream implements RequestStream {
     inner.on("error", onLost);
     inner.on("close", () => onLost());
     if (this.#isPaused) inner.pause();
+  }
+
+  sendBody(inner: ClientHttp2Stream): void {
+    if (this.isOver) return;
+    this.#body = inner;
     const waiting = this.#waiting;
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -424,7 +433,7 @@ class NodeHttp2Stream implements RequestStream {
     if (this.isOver || this.#isEnded) return true;
     const chunks = data instanceof Uint8Array ? [data] : data;
     for (const chunk of chunks) {
-      if (this.#inner !== undefined) this.#inner.write(chunk);
+      if (this.#body !== undefined) this.#body.write(chunk);
       else {
         this.#waiting.push(chunk);
         this.#waitingBytes += chunk.length;
@@ -442,7 +451,7 @@ class NodeHttp2Stream implements RequestStream {
   end(): void {
     if (this.isOver || this.#isEnded) return;
     this.#isEnded = true;
-    this.#inner?.end();
+    this.#body?.end();
   }
 
   reset(): void {
@@ -488,7 +497,7 @@ class NodeHttp2Stream implements RequestStream {
     if (this.isOver || inner.rstCode !== constants.NGHTTP2_NO_ERROR || inner.aborted) return;
     this.isOver = true;
     this.#handlers.onEnd();
-    if (!this.#isEnded) inner.end();
+    if (!inner.writableEnded) inner.end();
   }
 
   #onDrain(): void {

@@ -218,6 +218,20 @@ export interface TransportRequest {
    * dial-in transports support this.
    */
   readonly onReceived?: (() => void) | undefined;
+  /**
+   * A transport calls this just before it sends body bytes that have waited in it. If that returns
+   * a promise, the bytes wait for it too. The caller resets the stream first if they are stale.
+   */
+  readonly whenSendable?: SendGuard | undefined;
+}
+
+export type SendGuard = () => Promise<void> | undefined;
+
+/** Calls `send` as soon as the guard allows it, which is usually before this function returns. */
+export function sendGuarded(guard: SendGuard | undefined, send: () => void): void {
+  const allowed = guard?.();
+  if (allowed === undefined) send();
+  else void allowed.then(send);
 }
 
 /** Statistics of one transport: current gauges, and totals since its creation. */

@@ -61,6 +61,7 @@ export class GrpcTransport implements Transport {
         staticHeaders: this.#mapped(staticHeaders),
         headers: [["stet-method", method], ["stet-path", path], ...headers.map(renamed)],
         isPatient: request.isPatient,
+        whenSendable: request.whenSendable,
       },
       response,
     );

@@ -3,7 +3,7 @@
  * piece.
  */
 import type { FetchedResponse } from "../fetch-once.ts";
-import type { RequestStream, StreamHandlers, TransportError } from "../transport.ts";
+import type { RequestStream, SendGuard, StreamHandlers, TransportError } from "../transport.ts";
 
 /**
  * The size of the parts in which a response is delivered, so that its reader can pause between
@@ -13,6 +13,7 @@ const CHUNK_BYTES = 256 * 1024;
 
 export interface BufferedStreamOptions {
   readonly handlers: StreamHandlers;
+  readonly whenSendable: SendGuard | undefined;
   /** The size above which `exchange` is sure to refuse a request, so that buffering can stop. */
   readonly bytesMax: number;
   /**
@@ -48,6 +49,10 @@ export class BufferedStream implements RequestStream {
   /** Aborted when the response is no longer wanted. */
   get signal(): AbortSignal {
     return this.#abandon.signal;
+  }
+
+  get whenSendable(): SendGuard | undefined {
+    return this.#parts.whenSendable;
   }
 
   write(data: Uint8Array | readonly Uint8Array[]): boolean {

@@ -85,6 +85,7 @@ export class LambdaTransport implements Transport {
   open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream: BufferedStream = new BufferedStream({
       handlers,
+      whenSendable: request.whenSendable,
       bytesMax:
         this.#options.compressFromBytes === undefined
           ? LAMBDA_PAYLOAD_BYTES_MAX
@@ -138,7 +139,7 @@ export class LambdaTransport implements Transport {
   }
 
   async #send(body: Buffer, stream: BufferedStream): Promise<FetchedResponse> {
-    const { signal } = stream;
+    const { signal, whenSendable } = stream;
     const { region, clock, scheduler } = this.#options;
     const provider = this.#options.credentials();
     const credentials = await provider.get();
@@ -162,6 +163,7 @@ export class LambdaTransport implements Transport {
       headers: Object.entries(signed),
       body,
       signal,
+      whenSendable,
       scheduler,
       timeoutMs: CALL_MS_MAX,
       // AWS lets a result exceed the payload limit by a few bytes.

@@ -42,15 +42,16 @@ import { ReceiveWindow } from "#http2/receive-window";
 import { type ByteSocket, SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
 import { WaitingSenders } from "#http2/waiting-senders";
 import { connectTimeoutError, type WitnessRoutes } from "../ping-deadline.ts";
-import type { RequestLimit } from "../request-limit.ts";
 import { TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { Link } from "../workers/connection-spread.ts";
 import { AbandonmentWatch } from "./abandonment-watch.ts";
+import type { ConnectionOwner } from "./connection-owner.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
 import { closedSocketError, type SocketHooks } from "./socket.ts";
 import type { Http2Stream } from "./stream.ts";
+import { UnwrittenData } from "./unwritten-data.ts";
 
 /**
  * A peer with a short round trip counts as not reading if it sends no window update for this long.
@@ -65,24 +66,6 @@ const REFUSAL_PAUSE_MS = 100;
 const FLOOD_EARNED_PER_STREAM = 16;
 const FLOOD_EARNED_PER_DATA_FRAME = 4;
 const EMPTY = Buffer.alloc(0);
-
-/** The pool's callbacks. None is called synchronously from a call that the pool makes. */
-export interface ConnectionOwner {
-  readonly requestLimit: RequestLimit;
-  onReady(connection: Http2Connection, remoteAddress: string | undefined): void;
-  /** Called with the head of each response, before its stream gets it. */
-  onResponse(connection: Http2Connection, stream: Http2Stream, head: ResponseHead): void;
-  onStreamClosed(stream: Http2Stream): void;
-  /**
-   * Called when the connection may have capacity for another stream, or its limit on streams has
-   * changed.
-   */
-  onSlotsChanged(connection: Http2Connection): void;
-  /** The connection accepts no more streams. */
-  onDraining(connection: Http2Connection): void;
-  /** Called once, when the connection has closed. `error` is set only if it never became ready. */
-  onClosed(connection: Http2Connection, error: TransportError | undefined): void;
-}
 
 type ConnectionState = "connecting" | "ready" | "draining" | "closed";
 
@@ -112,6 +95,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   /** The initial window of streams, as the peer was last told it. */
   #streamWindowBytes: number;
   readonly #waiting = new WaitingSenders();
+  readonly #unwritten = new UnwrittenData();
   /** Number of streams that are currently receiving a large response. */
   #bulkCount = 0;
   /** The time at which the peer's window ran out. Only meaningful while the window is empty. */
@@ -267,6 +251,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     if (this.sendWindow <= 0) this.#blockedAtMs = this.#nowMs();
     stream.sendWindow -= bytes;
     this.#writer.output.writeData(stream.id, range, stream.lastFrame);
+    this.#unwritten.add(stream);
     this.#receiver.guard.earn(FLOOD_EARNED_PER_DATA_FRAME);
     this.#writer.schedule();
   }
@@ -579,6 +564,10 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
 
   #sendWaiting(): void {
     this.#waiting.release(() => this.sendCapacityBytes() > 0);
+  }
+
+  beforeWrite(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
+    return this.#unwritten.withoutHeld(chunks);
   }
 
   onWritten(): void {

@@ -20,7 +20,8 @@ import {
 } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { ConnectionSpread } from "../workers/connection-spread.ts";
-import { type ConnectionOwner, Http2Connection } from "./connection.ts";
+import { Http2Connection } from "./connection.ts";
+import type { ConnectionOwner } from "./connection-owner.ts";
 import { ConnectionPicker } from "./connection-picker.ts";
 import { HpackEncoder } from "./hpack-encoder.ts";
 import type { ResponseHead } from "./response-head.ts";

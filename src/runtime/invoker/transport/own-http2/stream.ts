@@ -80,6 +80,7 @@ export class Http2Stream implements RequestStream {
   #needsDrain = false;
   #endRequested = false;
   #endSent = false;
+  #awaitsGuard = false;
 
   #headSeen = false;
   #remoteEnded = false;
@@ -173,7 +174,7 @@ export class Http2Stream implements RequestStream {
   /** Sends buffered data, as far as the windows and the output buffer allow. */
   pump(): void {
     const connection = this.#connection;
-    if (connection === undefined || this.#waitingBytes === 0) return;
+    if (connection === undefined || this.#waitingBytes === 0 || this.#awaitsGuard) return;
     while (this.#waitingBytes > 0) {
       const chunk = this.#waiting[this.#waitingHead] as Uint8Array;
       const sent = this.#sendChunk(connection, chunk, this.#waitingOffset);
@@ -193,6 +194,30 @@ export class Http2Stream implements RequestStream {
       this.#needsDrain = false;
       this.#handlers.onDrain?.();
     }
+  }
+
+  /** Stops sending for as long as the request's guard asks for. Returns false if it does not. */
+  holdIfGuarded(): boolean {
+    const allowed = this.#connection && this.request.whenSendable?.();
+    if (allowed === undefined) return false;
+    this.#awaitsGuard = true;
+    void allowed.then(() => {
+      this.#awaitsGuard = false;
+      this.pump();
+    });
+    return true;
+  }
+
+  /** Queues the latest bytes of a held stream again, since its connection has not written them. */
+  takeBack(bytes: Uint8Array): void {
+    const [next, ...rest] = this.#waiting.slice(this.#waitingHead);
+    this.#waiting = next ? [bytes, next.subarray(this.#waitingOffset), ...rest] : [bytes];
+    this.#waitingHead = 0;
+    this.#waitingOffset = 0;
+    this.#waitingBytes += bytes.length;
+    this.#endSent = false;
+    this.sendWindow += bytes.length;
+    (this.#connection as Http2Connection).sendWindow += bytes.length;
   }
 
   #writeChunk(chunk: Uint8Array): void {

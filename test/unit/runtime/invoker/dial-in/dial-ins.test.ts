@@ -79,3 +79,30 @@ test.each(["retires", "disconnects before", "disconnects after"])(
     expect(await parts).toBe(0);
   },
 );
+
+test.each([
+  ["continues", [0, 65_536, 65_536, 1]],
+  ["is reset", [0, 65_536]],
+])("a guard holds back the rest of a large request, which then %s", async (outcome, expected) => {
+  const { dialIns, transport, handlers, connection } = start();
+  const hold = Promise.withResolvers<void>();
+  const sizes: number[] = [];
+  const whenSendable = vi.fn(() => (sizes.length === 2 ? hold.promise : undefined));
+  const request = transport.open(
+    { method: "POST", path: "/", headers: [], whenSendable },
+    handlers,
+  );
+  request.write(new Uint8Array(2 * 65_536 + 1));
+  const answers = { next: () => new Promise<never>(() => {}) };
+  const parts = dialIns.carry({ name: "away", process: "" }, answers, connection.signal);
+  void Array.fromAsync(parts, (part) => sizes.push(dialInPartCodec.decode(part).data?.length ?? 0));
+  await turn();
+  expect(sizes).toEqual([0, 65_536]);
+
+  if (outcome === "is reset") request.reset();
+  whenSendable.mockReturnValue(undefined);
+  await turn(hold.resolve());
+
+  expect(sizes).toEqual(expected);
+  await transport.close();
+});

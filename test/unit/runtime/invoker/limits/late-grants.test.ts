@@ -97,3 +97,41 @@ test("an attempt that was being prepared during a stall waits until the leader i
   await node.answer("resolve");
   expect(node.streams).toHaveLength(1);
 });
+
+test.each([
+  ["are sent if the attempt goes on", false],
+  ["are dropped if the attempt has been fenced", true],
+])("after each stall, queued bytes wait for a confirmation, and %s", async (_, isFenced) => {
+  let stalls = 3;
+  const node = new Leader({ countStalls: () => stalls });
+  const id = node.invoke();
+  node.stream.head();
+  const guard = () => node.stream.request.whenSendable?.();
+  expect(guard()).toBeUndefined();
+
+  stalls++;
+  const allowed = guard();
+  stalls++;
+  expect(guard()).toBe(allowed);
+  await node.answer("resolve");
+  const wasReset = guard()?.then(() => node.stream.isReset);
+  if (isFenced) node.invoker.cutOff(id);
+  await node.answer("resolve");
+
+  expect(await wasReset).toBe(isFenced);
+  expect([guard(), node.confirmations.length]).toEqual([undefined, 2]);
+});
+
+test("a stall while the journal is read holds the request back", () => {
+  let stalls = 0;
+  const node = new Leader({ countStalls: () => stalls });
+  const readInput = node.readInput.bind(node);
+  node.readInput = (id) => {
+    stalls++;
+    return readInput(id);
+  };
+
+  node.invoke();
+
+  expect(node.stream.request.whenSendable?.()).toBeInstanceOf(Promise);
+});

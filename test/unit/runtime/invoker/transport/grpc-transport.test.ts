@@ -53,14 +53,15 @@ test.each([
   expect(new GrpcStatusError(status, "", isHead)).toMatchObject(expected);
 });
 
-test("patience, outcomes and a worker's leaving pass through", () => {
+test("patience, guards, outcomes and a worker's leaving pass through", () => {
   const peer = new FakeNode();
   const handlers = { onHead() {}, onData() {}, onEnd() {}, onError() {}, onLeaving: vi.fn() };
-  const request = { method: "POST", path: "/", headers: [], isPatient: true } as const;
+  const options = { isPatient: true, whenSendable: () => undefined };
+  const request = { method: "POST", path: "/", headers: [], ...options } as const;
 
   new GrpcTransport(peer.transport).open(request, handlers).noteOutcome?.("broken");
   peer.stream.leave();
 
-  expect(peer.stream).toMatchObject({ request: { isPatient: true }, outcomes: ["broken"] });
+  expect(peer.stream).toMatchObject({ request: options, outcomes: ["broken"] });
   expect(handlers.onLeaving).toHaveBeenCalledOnce();
 });

@@ -24,14 +24,16 @@ test.each([
   });
   const failed: string[] = [];
   const ignore = () => undefined;
+  const whenSendable = () => undefined;
   const call = (path: string) => {
     const onError = () => void failed.push(path);
     const handlers = { onHead: ignore, onData: ignore, onEnd: ignore, onError };
-    transport.open({ method: "POST", path, headers: [] }, handlers).end();
+    transport.open({ method: "POST", path, headers: [], whenSendable }, handlers).end();
   };
   const nextSend = async () => {
     while (node.streams.length === 0) await turn();
     const stream = node.streams.shift();
+    expect(stream?.request.whenSendable).toBe(whenSendable);
     return async (status: number) => {
       stream?.answer(status);
       await turn();
