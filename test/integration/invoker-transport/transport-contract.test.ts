@@ -164,6 +164,18 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     expect(recorder.body.equals(body)).toBe(fate === "sent");
   });
 
+  test("a guard that holds a request a second time is obeyed", async () => {
+    const whenSendable = vi.fn(() => new Promise<void>(() => {})).mockResolvedValueOnce();
+    const recorder = new Recorder();
+
+    transport
+      .open({ method: "POST", path: "/", headers: [], whenSendable }, recorder)
+      .write(Buffer.from("a"));
+
+    await expect.poll(() => whenSendable.mock.calls.length).toBe(2);
+    expect(recorder.bodyBytes).toBe(0);
+  });
+
   test("a request and its response pass unchanged", async () => {
     const seen: Record<string, unknown>[] = [];
     handler = ({ headers, path, respond, request, response }) => {

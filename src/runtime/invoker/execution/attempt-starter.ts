@@ -9,7 +9,7 @@ import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.
 import type { InvokerOptions } from "../invoker-options.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
 import type { FailedAttempt } from "../retries/examine-failure.ts";
-import type { TransportRequest } from "../transport/transport.ts";
+import type { SendGuard, TransportRequest } from "../transport/transport.ts";
 import {
   type AttemptPlan,
   attemptContextOf,
@@ -216,6 +216,7 @@ export class AttemptStarter {
       mode,
     };
     const stream = new AttemptStream(parts, environment);
+    const whenSendable = guardAgainstStalls(active, stream, this.#options);
     const request = calls.requestOf({
       deployment,
       version,
@@ -228,7 +229,7 @@ export class AttemptStarter {
       lostCount: active.retry.lostCount ?? 0,
       isPatient: active.retry.isPatient ?? false,
       refusedPermits: active.limits?.grant?.refusedPermits,
-      whenSendable: guardAgainstStalls(active, stream, this.#options),
+      whenSendable,
     });
     stream.isLimited = active.limits !== undefined;
     active.stream = stream;
@@ -236,7 +237,8 @@ export class AttemptStarter {
     active.lastAwaitingOn = undefined;
     const transport = this.#options.transports(deployment);
     const { trial } = active;
-    const long = input.long && this.#longReplay(active, input.long, { attempt, plan });
+    const long =
+      input.long && this.#longReplay(active, input.long, { attempt, plan }, whenSendable);
     const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
     stream.open(transport, withReceipt(timed ?? request, active, stream), replay, long);
     if (long === undefined) active.freeMemory();
@@ -254,6 +256,7 @@ export class AttemptStarter {
     { invocationId, target, memory: share, trace }: ActiveInvocation,
     journal: LongJournal,
     { attempt, plan }: { readonly attempt: Attempt; readonly plan: AttemptPlan },
+    whenSendable: SendGuard,
   ): LongReplay {
     const { length: entryCount, bytes } = journal;
     const isLambda = plan.deployment.lambda !== undefined;
@@ -272,7 +275,12 @@ export class AttemptStarter {
       leftCount -= entries.length;
       if (leftCount === 0) attempt.unfinishedSteps = search.steps;
     };
-    return { journal: longWithOrderHeader(journal, plan.libraryOrder), share, onPiece };
+    return {
+      journal: longWithOrderHeader(journal, plan.libraryOrder),
+      share,
+      whenSendable,
+      onPiece,
+    };
   }
 
   #failRead(active: ActiveInvocation, error: unknown): void {

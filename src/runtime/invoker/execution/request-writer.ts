@@ -1,7 +1,7 @@
 import type { JournalEntry } from "#core/model/index";
 import { encodeFrames } from "#core/service-protocol/index";
 import type { LongJournal } from "../invoker-contract.ts";
-import type { RequestStream } from "../transport/transport.ts";
+import type { RequestStream, SendGuard } from "../transport/transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
 import type { AttemptStreamDependencies, AttemptStreamOptions } from "./attempt-stream-options.ts";
 import type { BudgetShare } from "./shared-budget.ts";
@@ -26,6 +26,7 @@ export interface LongReplay {
   readonly journal: LongJournal;
   /** The memory for the replay, which the writer frees. */
   readonly share: BudgetShare | undefined;
+  readonly whenSendable: SendGuard;
   /** Called for each piece before it is written. */
   onPiece(entries: readonly JournalEntry[]): void;
 }
@@ -107,6 +108,7 @@ export class RequestWriter {
   async #sendPieces(replay: RunningReplay, long: LongReplay, listener: ReplayListener) {
     let leftCount = long.journal.length;
     for await (const entries of long.journal.pieces()) {
+      for (let held = long.whenSendable(); held; held = long.whenSendable()) await held;
       if (this.#replay !== replay) return;
       long.onPiece(entries);
       const isFlowing = this.#send(encodeFrames(entries));

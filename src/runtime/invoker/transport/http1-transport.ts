@@ -186,6 +186,7 @@ class Http1Stream implements RequestStream {
   #connectTimer: ScheduledCall | undefined;
   readonly #openedAtMs = performance.now();
   #startedAtMs: number | undefined;
+  #sentAtMs = Number.NEGATIVE_INFINITY;
   #isReceived = false;
   #isConnecting = false;
   /** True while the socket holds the request back. The request's end would uncork it. */
@@ -253,6 +254,7 @@ class Http1Stream implements RequestStream {
   #uncork(socket: Socket): void {
     if (this.#isOver) return;
     this.#isCorked = false;
+    this.#sentAtMs = performance.now();
     socket.uncork();
     if (this.#isEnded) this.#request?.end();
   }
@@ -394,7 +396,7 @@ class Http1Stream implements RequestStream {
     if (!this.#finish()) return;
     this.#handlers.onEnd();
     // If the response ended before the request, destroy the connection, since it cannot be reused.
-    if (!this.#isEnded) this.#request?.destroy();
+    if (!this.#isEnded || this.#isCorked) this.#request?.destroy();
   }
 
   /**
@@ -402,9 +404,8 @@ class Http1Stream implements RequestStream {
    * its reused connection was probably already closing.
    */
   #metClosingConnection(): boolean {
-    const startedAtMs = this.#startedAtMs ?? Number.NEGATIVE_INFINITY;
     const isUnanswered = this.#response === undefined && !this.#isReceived;
-    return isUnanswered && performance.now() - startedAtMs < CLOSING_MS_MAX;
+    return isUnanswered && performance.now() - this.#sentAtMs < CLOSING_MS_MAX;
   }
 
   #onRequestError(cause: Error): void {
@@ -412,8 +413,10 @@ class Http1Stream implements RequestStream {
       this.fail(cause);
       return;
     }
-    if (this.#request?.reusedSocket === true || this.#response !== undefined) {
-      this.fail(lost(cause, this.#metClosingConnection()));
+    // A peer takes the connection of a held request for idle, and may close it.
+    const isHeld = this.#isCorked && !this.#isConnecting;
+    if (isHeld || this.#request?.reusedSocket === true || this.#response !== undefined) {
+      this.fail(lost(cause, isHeld || this.#metClosingConnection()));
       return;
     }
     const code = "code" in cause ? cause.code : undefined;

@@ -231,7 +231,7 @@ export type SendGuard = () => Promise<void> | undefined;
 export function sendGuarded(guard: SendGuard | undefined, send: () => void): void {
   const allowed = guard?.();
   if (allowed === undefined) send();
-  else void allowed.then(send);
+  else void allowed.then(() => sendGuarded(guard, send));
 }
 
 /** Statistics of one transport: current gauges, and totals since its creation. */

@@ -285,3 +285,18 @@ test("a handler is asked to suspend instead of getting more results than fit", (
 
   expect([node.stream.sent.length, node.stream.isEnded, node.events]).toEqual([5, true, []]);
 });
+
+test("after a stall, the rest of a long journal waits until the leader is confirmed", async () => {
+  let stalls = 0;
+  const node = new FakeNode({ countStalls: () => stalls });
+  const confirmation = Promise.withResolvers<void>();
+  Object.assign(node, { confirm: () => confirmation.promise });
+  node.invoke(SERVICE, longJournal());
+
+  stalls++;
+  await settle();
+  expect(node.stream.sent).toHaveLength(1);
+  confirmation.resolve();
+
+  await expect.poll(() => node.stream.sent.length).toBe(1 + PIECES.flat().length);
+});

@@ -198,7 +198,8 @@ export class Http2Stream implements RequestStream {
 
   /** Stops sending for as long as the request's guard asks for. Returns false if it does not. */
   holdIfGuarded(): boolean {
-    const allowed = this.#connection && this.request.whenSendable?.();
+    // A stream that both sides have ended needs its last frame, or the peer would keep it open.
+    const allowed = this.#endSent && this.#remoteEnded ? undefined : this.request.whenSendable?.();
     if (allowed === undefined) return false;
     this.#awaitsGuard = true;
     void allowed.then(() => {
@@ -210,6 +211,8 @@ export class Http2Stream implements RequestStream {
 
   /** Queues the latest bytes of a held stream again, since its connection has not written them. */
   takeBack(bytes: Uint8Array): void {
+    (this.#creditTo as Http2Connection).sendWindow += bytes.length;
+    if (this.#connection === undefined) return;
     const [next, ...rest] = this.#waiting.slice(this.#waitingHead);
     this.#waiting = next ? [bytes, next.subarray(this.#waitingOffset), ...rest] : [bytes];
     this.#waitingHead = 0;
@@ -217,7 +220,6 @@ export class Http2Stream implements RequestStream {
     this.#waitingBytes += bytes.length;
     this.#endSent = false;
     this.sendWindow += bytes.length;
-    (this.#connection as Http2Connection).sendWindow += bytes.length;
   }
 
   #writeChunk(chunk: Uint8Array): void {
