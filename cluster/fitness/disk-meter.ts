@@ -5,8 +5,12 @@ const WINDOW_SECONDS = 8;
 const SECONDS_MIN = 4;
 /** After a slow write, a quiet node probes its disk for this long. */
 const DOUBT_SECONDS = 12;
-/** A larger write is slow on a sound disk too. */
-const WRITE_BYTES_MAX = 256 * 1024;
+/**
+ * A larger write takes longer on a sound disk too, so the time for its extra bytes does not count.
+ * The rest does, since entries pile up behind a slow write, and make all writes large.
+ */
+const SMALL_BYTES_MAX = 256 * 1024;
+const MS_PER_BYTE = 20 / (1024 * 1024);
 
 /** Measures the disk by the writes of the log. `FitnessMonitor` calls `endSecond` every second. */
 export class DiskMeter {
@@ -37,13 +41,13 @@ export class DiskMeter {
     this.#isProbing = false;
     this.#stalledSeconds = 0;
     this.stallMs = 0;
-    if (bytes > WRITE_BYTES_MAX) return;
-    this.#fastestMs = Math.min(durationMs, this.#fastestMs ?? durationMs);
+    const countedMs = Math.max(durationMs - Math.max(bytes - SMALL_BYTES_MAX, 0) * MS_PER_BYTE, 0);
+    this.#fastestMs = Math.min(countedMs, this.#fastestMs ?? countedMs);
     if (this.#fastestMs >= SYNC_MS_MIN && !isProbe) this.#doubtSeconds = DOUBT_SECONDS;
   }
 
   /**
-   * Updates the figures, and returns true if the second had a write that counts.
+   * Updates the figures, and returns true if the second had a write.
    * @param writingMs the age of the unfinished write, or 0
    * @param isShortOfCpu true if the node may have noticed the end of its writes late
    */

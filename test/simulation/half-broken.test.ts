@@ -118,6 +118,17 @@ test.each([
   },
 );
 
+test("a slow disk is found within 30 s although all its writes are large", async () => {
+  const trial = new HalfBrokenTrial(4);
+  const [sick] = await trial.start();
+  trial.call({ keys: 6, pauseMs: 300, payloadBytes: 400_000 });
+
+  slowDisk(sick);
+  await trial.world.runUntil(() => trial.ledBy(sick) === 0, MOVED_MS, "a node that leads nothing");
+
+  expect([unfitnessOf(sick)?.cause, trial.faults]).toEqual(["disk-slow", []]);
+});
+
 test.each<[string, (servers: readonly SimServer[]) => void]>([
   ["all disks hang", (all) => all.map((server) => server.hangDisk(true))],
   ["all disks are slow", (all) => all.map((server) => slowDisk(server))],

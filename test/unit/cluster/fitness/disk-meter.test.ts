@@ -13,7 +13,8 @@ function syncMsOf(bytes: number, isShortOfCpu: boolean): number | undefined {
 
 test("the meter counts slow writes, unless their size or a lack of CPU explains them", () => {
   expect(syncMsOf(256 * 1024, false)).toBe(500);
-  expect(syncMsOf(256 * 1024 + 1, false)).toBeUndefined();
+  expect(syncMsOf(5.25 * 1024 * 1024, false)).toBe(400);
+  expect(syncMsOf(30 * 1024 * 1024, false)).toBe(0);
   expect(syncMsOf(100, true)).toBeUndefined();
 });
 
@@ -89,7 +90,7 @@ test("a stall counts from 200 ms on, and ends with its write", () => {
 
   expect([199, 200, 9_000, 0, 9_000].map(stallAt)).toEqual([0, 200, 3_000, 0, 1_000]);
   expect(meter.isInDoubt).toBe(true);
-  meter.noteWrite(1_000_000, 9_000);
+  meter.noteWrite(500_000_000, 9_000);
   expect([meter.isInDoubt, stallAt(9_000)]).toEqual([false, 1_000]);
 });
 
