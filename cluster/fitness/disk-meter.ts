@@ -5,10 +5,7 @@ const WINDOW_SECONDS = 8;
 const SECONDS_MIN = 4;
 /** After a slow write, a quiet node probes its disk for this long. */
 const DOUBT_SECONDS = 12;
-/**
- * A larger write takes longer on a sound disk too, so the time for its extra bytes does not count.
- * The rest does, since entries pile up behind a slow write, and make all writes large.
- */
+/** A larger write takes longer on a sound disk too, by up to `MS_PER_BYTE`. */
 const SMALL_BYTES_MAX = 256 * 1024;
 const MS_PER_BYTE = 20 / (1024 * 1024);
 
@@ -22,6 +19,8 @@ export class DiskMeter {
   /** The same, with unfinished writes, and those that were slow for lack of CPU. */
   readonly #observedMs: (number | undefined)[] = [];
   #fastestMs: number | undefined;
+  /** The fastest large write of this second has taken this much longer than its size explains. */
+  #excessMs: number | undefined;
   #stalledSeconds = 0;
   #doubtSeconds = 0;
   #isProbing = false;
@@ -41,13 +40,17 @@ export class DiskMeter {
     this.#isProbing = false;
     this.#stalledSeconds = 0;
     this.stallMs = 0;
-    const countedMs = Math.max(durationMs - Math.max(bytes - SMALL_BYTES_MAX, 0) * MS_PER_BYTE, 0);
-    this.#fastestMs = Math.min(countedMs, this.#fastestMs ?? countedMs);
+    if (bytes > SMALL_BYTES_MAX) {
+      const excessMs = durationMs - bytes * MS_PER_BYTE;
+      this.#excessMs = Math.min(excessMs, this.#excessMs ?? excessMs);
+      return;
+    }
+    this.#fastestMs = Math.min(durationMs, this.#fastestMs ?? durationMs);
     if (this.#fastestMs >= SYNC_MS_MIN && !isProbe) this.#doubtSeconds = DOUBT_SECONDS;
   }
 
   /**
-   * Updates the figures, and returns true if the second had a write.
+   * Updates the figures, and returns true if the second had a small write.
    * @param writingMs the age of the unfinished write, or 0
    * @param isShortOfCpu true if the node may have noticed the end of its writes late
    */
@@ -57,8 +60,14 @@ export class DiskMeter {
     this.#stalledSeconds = writingMs === 0 ? 0 : this.#stalledSeconds + 1;
     const stallMs = Math.min(Math.round(writingMs), this.#stalledSeconds * 1_000);
     this.stallMs = stallMs < SYNC_MS_MIN ? 0 : stallMs;
-    const fastestMs = this.#fastestMs;
+    const hasSmallWrite = this.#fastestMs !== undefined;
+    // Entries pile up behind a slow write, so that all writes may be large. Those can show that a
+    // disk is slow, but not that it is fast, since its bytes may have taken no time.
+    const isSlowByLarge = !hasSmallWrite && (this.#excessMs ?? 0) >= SYNC_MS_MIN;
+    if (isSlowByLarge) this.#doubtSeconds = DOUBT_SECONDS;
+    const fastestMs = isSlowByLarge ? this.#excessMs : this.#fastestMs;
     this.#fastestMs = undefined;
+    this.#excessMs = undefined;
     this.#doubtSeconds = Math.max(this.#doubtSeconds - 1, 0);
     const isExplained = isShortOfCpu && (fastestMs ?? 0) * 4 >= SYNC_MS_MIN;
     this.#seconds.push(isExplained ? undefined : fastestMs);
@@ -70,7 +79,7 @@ export class DiskMeter {
     // A disk that takes seconds for a write cannot fill the window, so its time counts instead.
     const isEnough = known.length * Math.max((median ?? 0) / 1_000, 1) >= SECONDS_MIN;
     this.syncMs = isEnough && known.length > 1 ? this.#typicalMs(median as number) : undefined;
-    return fastestMs !== undefined;
+    return hasSmallWrite;
   }
 
   /**

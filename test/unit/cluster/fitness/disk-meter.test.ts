@@ -13,9 +13,29 @@ function syncMsOf(bytes: number, isShortOfCpu: boolean): number | undefined {
 
 test("the meter counts slow writes, unless their size or a lack of CPU explains them", () => {
   expect(syncMsOf(256 * 1024, false)).toBe(500);
-  expect(syncMsOf(5.25 * 1024 * 1024, false)).toBe(400);
-  expect(syncMsOf(30 * 1024 * 1024, false)).toBe(0);
+  expect(syncMsOf(15 * 1024 * 1024, false)).toBe(200);
+  expect(syncMsOf(15 * 1024 * 1024 + 1, false)).toBeUndefined();
+  expect(syncMsOf(1024 * 1024, true)).toBeUndefined();
   expect(syncMsOf(100, true)).toBeUndefined();
+});
+
+test.each([
+  [[900, 500], [], 400, true],
+  [[900, 110], [], undefined, false],
+  [[260], [250], 250, true],
+  [[900], [9], 9, false],
+])("writes of 5 MiB in %j ms and small ones in %j ms count as %s", (large, small, ms, doubts) => {
+  const meter = new DiskMeter();
+
+  for (let second = 0; second < 4; second++) {
+    for (const each of large) meter.noteWrite(5 * 1024 * 1024, each);
+    for (const each of small) meter.noteWrite(1, each);
+    expect(meter.endSecond(0, false)).toBe(small.length > 0);
+  }
+
+  expect([meter.syncMs, meter.isInDoubt]).toEqual([ms, doubts]);
+  for (let second = 0; second < 5; second++) meter.endSecond(0, false);
+  expect(meter.syncMs).toBeUndefined();
 });
 
 test("the meter does not take a pause of the process for a hung write", () => {
@@ -90,7 +110,7 @@ test("a stall counts from 200 ms on, and ends with its write", () => {
 
   expect([199, 200, 9_000, 0, 9_000].map(stallAt)).toEqual([0, 200, 3_000, 0, 1_000]);
   expect(meter.isInDoubt).toBe(true);
-  meter.noteWrite(500_000_000, 9_000);
+  meter.noteWrite(1_000_000, 9_000);
   expect([meter.isInDoubt, stallAt(9_000)]).toEqual([false, 1_000]);
 });
 
