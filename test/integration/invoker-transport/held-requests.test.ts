@@ -18,11 +18,14 @@ function connect(peer: Peer, protocol: "h2" | "http1") {
   return { post, holdOnce: () => whenSendable.mockReturnValueOnce(new Promise(() => {})) };
 }
 
-test("HTTP/1.1 resends a held request whose connection the peer closes as idle", async () => {
+test.each([
+  ["silently", ""],
+  ["with 408", "HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n"],
+])("HTTP/1.1 resends a held request whose idle connection is closed %s", async (_, last) => {
   let connections = 0;
   const peer = await startRaw((socket) => {
     socket.once("data", () => socket.end("HTTP/1.1 204 No Content\r\n\r\n"));
-    if (++connections === 1) void sleep(1_100).then(() => socket.end());
+    if (++connections === 1) void sleep(1_100).then(() => socket.end(last));
   });
   const { post, holdOnce } = connect(peer, "http1");
   holdOnce();
@@ -32,20 +35,6 @@ test("HTTP/1.1 resends a held request whose connection the peer closes as idle",
   await recorder.over();
 
   expect([recorder.status, connections]).toEqual([204, 2]);
-});
-
-test("HTTP/1.1 closes a connection on which the peer answers a held request", async () => {
-  let isClosed = false;
-  const peer = await startRaw((socket) => {
-    socket.resume().on("close", () => (isClosed = true));
-    socket.write("HTTP/1.1 408 Request Timeout\r\ncontent-length: 0\r\n\r\n");
-  });
-  const { post, holdOnce } = connect(peer, "http1");
-  holdOnce();
-
-  post().stream.end();
-
-  await expect.poll(() => isClosed).toBe(true);
 });
 
 test("HTTP/2 drops the unwritten bytes of a reset stream, and keeps their window", async () => {

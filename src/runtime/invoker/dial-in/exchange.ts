@@ -34,6 +34,7 @@ export class DialInExchange implements RequestStream {
   #waitingBytes = 0;
   #needsDrain = false;
   #isPaused = false;
+  #awaitsGuard = false;
   #hasBegun = false;
   /** True once the response has ended or failed. Nothing more is delivered or sent. */
   #isOver = false;
@@ -101,7 +102,8 @@ export class DialInExchange implements RequestStream {
     while (!this.#isOver) {
       const allowed = this.#waiting[0]?.data && this.#whenSendable?.();
       void allowed?.then(() => this.#wakeSender?.());
-      const part = allowed === undefined ? this.#waiting.shift() : undefined;
+      this.#awaitsGuard = allowed !== undefined;
+      const part = this.#awaitsGuard ? undefined : this.#waiting.shift();
       if (part !== undefined) {
         this.#waitingBytes -= part.data?.length ?? 0;
         yield part;
@@ -140,9 +142,11 @@ export class DialInExchange implements RequestStream {
     this.#handlers.onEnd();
   }
 
-  /** Echoes a heartbeat, unless other parts are waiting to be sent. */
+  /** Echoes a heartbeat, unless other parts are about to be sent. */
   echoBeat(): void {
-    if (!this.#isOver && this.#waiting.length === 0) this.#send({});
+    if (this.#isOver || (this.#waiting.length > 0 && !this.#awaitsGuard)) return;
+    this.#waiting.unshift({});
+    this.#wakeSender?.();
   }
 
   /** Ends the exchange without a complete response, and reports the error to the invoker. */

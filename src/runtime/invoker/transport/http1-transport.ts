@@ -372,6 +372,8 @@ class Http1Stream implements RequestStream {
   }
 
   #onResponse(response: IncomingMessage): void {
+    // This answers no request, as the 408 with which some proxies close an idle connection.
+    if (this.#isCorked) this.fail(lost(undefined, true));
     if (this.#isOver) {
       response.destroy();
       return;
@@ -396,7 +398,7 @@ class Http1Stream implements RequestStream {
     if (!this.#finish()) return;
     this.#handlers.onEnd();
     // If the response ended before the request, destroy the connection, since it cannot be reused.
-    if (!this.#isEnded || this.#isCorked) this.#request?.destroy();
+    if (!this.#isEnded) this.#request?.destroy();
   }
 
   /**

@@ -11,12 +11,12 @@ function start() {
   const handlers = { onHead() {}, onData() {}, onEnd() {}, onError() {}, onLeaving: vi.fn() };
   const connection = new AbortController();
   let next = Promise.withResolvers<IteratorResult<Uint8Array>>();
+  const answers = { next: () => next.promise };
+  const carry = () => dialIns.carry({ name: "away", process: "" }, answers, connection.signal);
   /** Resolves with the number of parts that the handlers have got. */
   const dial = async () => {
-    const answers = { next: () => next.promise };
     let count = 0;
-    for await (const _ of dialIns.carry({ name: "away", process: "" }, answers, connection.signal))
-      count++;
+    for await (const _ of carry()) count++;
     return count;
   };
   const send = (part: DialInPart) => {
@@ -25,7 +25,7 @@ function start() {
     return turn();
   };
   const call = () => turn(transport.open({ method: "POST", path: "/", headers: [] }, handlers));
-  return { dialIns, transport, handlers, connection, dial, send, call };
+  return { dialIns, transport, handlers, connection, carry, dial, send, call };
 }
 
 test.each([
@@ -81,28 +81,33 @@ test.each(["retires", "disconnects before", "disconnects after"])(
 );
 
 test.each([
-  ["continues", [0, 65_536, 65_536, 1]],
-  ["is reset", [0, 65_536]],
-])("a guard holds back the rest of a large request, which then %s", async (outcome, expected) => {
-  const { dialIns, transport, handlers, connection } = start();
-  const hold = Promise.withResolvers<void>();
-  const sizes: number[] = [];
-  const whenSendable = vi.fn(() => (sizes.length === 2 ? hold.promise : undefined));
-  const request = transport.open(
-    { method: "POST", path: "/", headers: [], whenSendable },
-    handlers,
-  );
-  request.write(new Uint8Array(2 * 65_536 + 1));
-  const answers = { next: () => new Promise<never>(() => {}) };
-  const parts = dialIns.carry({ name: "away", process: "" }, answers, connection.signal);
-  void Array.fromAsync(parts, (part) => sizes.push(dialInPartCodec.decode(part).data?.length ?? 0));
-  await turn();
-  expect(sizes).toEqual([0, 65_536]);
+  ["continues", [0, 65_536, 0, 65_536, 1]],
+  ["is reset", [0, 65_536, 0]],
+])(
+  "a guard lets only heartbeats pass a large request, which then %s",
+  async (outcome, expected) => {
+    const { transport, handlers, carry, send } = start();
+    const hold = Promise.withResolvers<void>();
+    const sizes: number[] = [];
+    const whenSendable = vi.fn(() => (sizes.length >= 2 ? hold.promise : undefined));
+    const request = transport.open(
+      { method: "POST", path: "/", headers: [], whenSendable },
+      handlers,
+    );
+    request.write(new Uint8Array(2 * 65_536 + 1));
+    const parts = carry();
+    void Array.fromAsync(parts, (part) =>
+      sizes.push(dialInPartCodec.decode(part).data?.length ?? 0),
+    );
+    await turn();
+    await send({});
+    expect(sizes).toEqual([0, 65_536, 0]);
 
-  if (outcome === "is reset") request.reset();
-  whenSendable.mockReturnValue(undefined);
-  await turn(hold.resolve());
+    if (outcome === "is reset") request.reset();
+    whenSendable.mockReturnValue(undefined);
+    await turn(hold.resolve());
 
-  expect(sizes).toEqual(expected);
-  await transport.close();
-});
+    expect(sizes).toEqual(expected);
+    await transport.close();
+  },
+);
