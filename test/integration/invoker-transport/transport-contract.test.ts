@@ -164,6 +164,18 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     expect(recorder.body.equals(body)).toBe(fate === "sent");
   });
 
+  test("a response that ends before its request frees the stream", async () => {
+    handler = ({ respond, request, response }) => {
+      request.resume();
+      respond(200, {});
+      response.end("early");
+    };
+
+    await post().recorder.over();
+
+    await expect.poll(() => transport.stats().streamsActive).toBe(0);
+  });
+
   test("a guard that holds a request a second time is obeyed", async () => {
     const whenSendable = vi.fn(() => new Promise<void>(() => {})).mockResolvedValueOnce();
     const recorder = new Recorder();
