@@ -72,6 +72,8 @@ const REWRITE_BYTES_MAX = 4 * 1024 * 1024;
  * The lower of this limit and `REWRITE_BYTES_MAX` applies.
  */
 const REWRITE_SEGMENT_SHARE = 1 / 8;
+/** A record names only its group, so recovery would apply a late one to the group's next replica. */
+const NO_LATE_RECORDS = "a destroyed replica writes no record";
 
 /**
  * The write-ahead log that all Raft groups of a node share: segment files, written one batch at a
@@ -196,11 +198,11 @@ export class LogStore {
   /**
    * Creates the log of a replica. Returns the sequence number of the batch that makes it durable.
    * @param replicaId must exceed the id of every replica of the group that was destroyed here; 0 if
-   *   there is no id
+   *   the group has no ids
    */
   createGroup(group: number, confState: ConfState, replicaId = 0): number {
     assert(!this.#logs.has(group), "a node holds one replica of a group");
-    const isFresh = replicaId === 0 || replicaId > this.destroyedReplica(group);
+    const isFresh = !this.#destroyed.has(group) || replicaId > this.destroyedReplica(group);
     assert(isFresh, "a destroyed replica never comes back");
     const log = this.#newLog(group);
     const { records } = this.#filling;
@@ -241,6 +243,7 @@ export class LogStore {
    *   to write
    */
   append(log: GroupLog, entries: readonly Entry[], hardState: HardState | undefined): number {
+    assert(this.#holds(log), NO_LATE_RECORDS);
     const { records } = this.#filling;
     const before = log.hardState;
     if (entries.length > 0) log.append(entries);
@@ -252,6 +255,7 @@ export class LogStore {
   }
 
   saveConfiguration(log: GroupLog, index: number, confState: ConfState): number {
+    assert(this.#holds(log), NO_LATE_RECORDS);
     log.setConfiguration(index, confState);
     this.#filling.records.addConfiguration(log.group, index, confState);
     return this.#filling.records.sequence;
@@ -259,6 +263,7 @@ export class LogStore {
 
   /** Empties a group's log after a snapshot. The log continues after `position`. */
   reset(log: GroupLog, position: LogPosition, confState: ConfState): number {
+    assert(this.#holds(log), NO_LATE_RECORDS);
     this.#keepUntilDurable(log);
     log.reset(position);
     log.setConfiguration(position.index, confState);
@@ -267,9 +272,12 @@ export class LogStore {
     return this.#filling.records.sequence;
   }
 
-  /** Discards a group's entries up to `index`, which its state machine has stored durably. */
+  /**
+   * Discards a group's entries up to `index`, which its state machine has stored durably. The
+   * replica may have been destroyed during that flush, and its log is then left alone.
+   */
   compact(log: GroupLog, index: number): void {
-    if (index <= log.compacted.index) return;
+    if (index <= log.compacted.index || !this.#holds(log)) return;
     const term = log.term(index);
     assert(typeof term === "number", "a log is compacted at an index that it has");
     const position = { index, term };
@@ -350,6 +358,10 @@ export class LogStore {
     });
     this.#isClosed = true;
     await this.#writer.close();
+  }
+
+  #holds(log: GroupLog): boolean {
+    return this.#logs.get(log.group) === log;
   }
 
   #finishWrite(batch: StoreBatch, segment: number, offset: number): void {
@@ -436,7 +448,11 @@ export class LogStore {
       this.#recoverReplica(record.group, record);
       return;
     }
-    const log = this.#logs.get(record.group) ?? this.#newLog(record.group);
+    const known = this.#logs.get(record.group);
+    // Releases up to 0.6.0 could compact a destroyed replica's log, and repeat that in checkpoints.
+    // The group's next replica is named before its first record, so these belong to no log.
+    if (known === undefined && this.#destroyed.has(record.group)) return;
+    const log = known ?? this.#newLog(record.group);
     switch (record.kind) {
       case "entries": {
         const { firstIndex, count, term, offset, bytes, changeIndex } = record;

@@ -1,9 +1,10 @@
 // Method: the shared log over a simulated disk, which a crash at a random moment may leave torn.
 // Proves that what empties or removes a group's log takes effect as a whole or not at all.
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 
 import { EMPTY_CONF_STATE, type Entry } from "#raft";
 import { readBatch } from "../../cluster/log-store/batch-reader.ts";
+import { LogBatch } from "../../cluster/log-store/log-batch.ts";
 import { LogStore } from "../../cluster/log-store/log-store.ts";
 import { SEGMENT_HEADER_BYTES } from "../../cluster/log-store/record-format.ts";
 import { type RecoveredSegment, recoverLog } from "../../cluster/log-store/recovery.ts";
@@ -206,6 +207,55 @@ describe("a destroyed replica", () => {
       expect(node.store.group(GROUP).lastIndex()).toBe(100);
       expect(() => node.store.createGroup(GROUP + 2, CONF_STATE, 1)).not.toThrow();
     }
+  });
+
+  test.each(["alone", "beside its successor"])("is not compacted late, %s", async (how) => {
+    const node = new Store(1);
+    await node.open();
+    node.store.createGroup(GROUP, CONF_STATE, 3);
+    await node.append(1, 10);
+    const log = node.store.group(GROUP);
+    node.store.destroyReplica(GROUP, 3);
+    if (how !== "alone") node.store.createGroup(GROUP, EMPTY_CONF_STATE, 7);
+
+    node.store.compact(log, 8);
+    expect(() => node.store.append(log, [entryOf(11)], undefined)).toThrow("writes no record");
+    expect(() => node.store.saveConfiguration(log, 9, CONF_STATE)).toThrow("writes no record");
+    expect(() => node.store.reset(log, { index: 20, term: 1 }, CONF_STATE)).toThrow("no record");
+    await node.durable(node.store.createGroup(GROUP + 1, CONF_STATE, 1));
+    node.crash();
+    await node.open();
+
+    const firstIndexes = node.store.groups().map((group) => node.store.group(group).firstIndex());
+    expect(firstIndexes).toEqual(how === "alone" ? [1] : [1, 1]);
+  });
+
+  test("leaves no log behind if an earlier release has compacted it late", async () => {
+    const node = new Store(1);
+    await node.open();
+    node.store.createGroup(GROUP, CONF_STATE, 3);
+    await node.append(1, 10);
+    // That release wrote the marker behind the record that destroys the replica.
+    const { addReplica } = LogBatch.prototype;
+    vi.spyOn(LogBatch.prototype, "addReplica").mockImplementationOnce(function (
+      this: LogBatch<unknown>,
+      ...record
+    ) {
+      addReplica.apply(this, record);
+      this.addCompaction(GROUP, { index: 8, term: 1 });
+    });
+    await node.durable(node.store.destroyReplica(GROUP, 3));
+    vi.restoreAllMocks();
+    node.crash();
+    await node.open();
+    expect(node.store.groups()).toEqual([]);
+
+    node.store.createGroup(GROUP, EMPTY_CONF_STATE, 7);
+    await node.append(1, 3);
+    node.crash();
+    await node.open();
+    const log = node.store.group(GROUP);
+    expect([log.replicaId, log.firstIndex(), log.lastIndex()]).toEqual([7, 1, 3]);
   });
 
   test("is there as it was when its end was not durable", async () => {
