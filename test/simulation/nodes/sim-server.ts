@@ -370,12 +370,15 @@ export class SimServer {
         },
       },
       openEngine: async (path, options) => {
-        run.engine = await SimEngine.open(this.#storeAt(path), process, world.random.fork());
-        run.engine.onDamage = options?.onDamage;
-        run.engine.onFailure = options?.onFailure;
-        run.engine.onReclaimOutcome = options?.onReclaimOutcome;
-        run.store = await withCompression(run.engine, options?.mayCompress ?? (() => false));
-        return run.store;
+        const storage = this.#storeAt(path);
+        const engine = await SimEngine.open(storage, process, world.random.fork());
+        engine.onDamage = options?.onDamage;
+        engine.onFailure = options?.onFailure;
+        engine.onReclaimOutcome = options?.onReclaimOutcome;
+        const store = await withCompression(engine, options?.mayCompress ?? (() => false));
+        // A repair also opens a new store, which it closes again if it has to keep the damaged one.
+        if (storage === this.storage) Object.assign(run, { engine, store });
+        return store;
       },
       storeFolders: {
         hasFolder: (path) => path.endsWith("/db") || this.otherStores.has(path),
