@@ -68,11 +68,6 @@ export class SocketWriter {
     setImmediate(flushWriter, this);
   }
 
-  /** Writes the buffered frames before the next event, instead of at the end of the turn. */
-  hurry(): void {
-    process.nextTick(flushWriter, this);
-  }
-
   /**
    * Sends the remaining output, then closes the socket. After `timeoutMs` it closes the socket
    * regardless.

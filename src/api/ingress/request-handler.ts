@@ -239,12 +239,18 @@ export class RequestHandler {
   /** Sends a streamed response. The request counts as in flight until the stream ends. */
   async #stream(admission: Admission, response: StreamedResponse): Promise<void> {
     const { exchange } = admission;
-    const { status, trailers, isUrgent } = response;
+    const { status, trailers, whenSendable } = response;
     const headers = appendCorsHeaders(response.headers, exchange.headers);
     const parts = (signal: AbortSignal) => response.parts(signal);
     if (admission.isOfCaller) this.#streaming += 1;
     try {
-      await exchange.stream({ status, headers, parts, isUrgent, ...(trailers && { trailers }) });
+      await exchange.stream({
+        status,
+        headers,
+        parts,
+        whenSendable,
+        ...(trailers && { trailers }),
+      });
     } catch (error) {
       this.#logUnsent(exchange, error);
     }

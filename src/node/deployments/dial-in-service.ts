@@ -31,7 +31,7 @@ export function openDialInService(
   const retirement = new AbortController();
   return {
     nodeId: self.nodeId,
-    carry: (info, answers, signal) => dialIns.carry(info, answers, signal),
+    carry: (...stream) => dialIns.carry(...stream),
     takePiece: (info, parts) => dialIns.takePiece(info, parts),
     async *follow(signal) {
       const either = AbortSignal.any([signal, retirement.signal]);

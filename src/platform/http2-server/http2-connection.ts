@@ -37,6 +37,7 @@ import {
 } from "#http2/protocol";
 import { ReceiveWindow } from "#http2/receive-window";
 import { SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
+import { UnwrittenData } from "#http2/unwritten-data";
 import { WaitingSenders } from "#http2/waiting-senders";
 import type { BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
@@ -108,6 +109,7 @@ export class Http2Connection
   /** These bytes of the socket are being parsed. Nothing reuses their memory. */
   #received: Buffer | undefined;
   readonly #waiting = new WaitingSenders();
+  readonly #unwritten = new UnwrittenData();
   #lastStreamId = 0;
   /**
    * True once the first header block was sent. That block sets the size of our dynamic HPACK table
@@ -327,8 +329,13 @@ export class Http2Connection
     exchange.sendWindow -= bytes;
     this.#writer.output.writeData(exchange.id, range, exchange.lastFrame);
     this.#receiver.guard.earn(FRAMES_PER_DATA_FRAME);
-    if (exchange.isUrgent) this.#writer.hurry();
-    else this.#writer.schedule();
+    if (exchange.isGuarded) this.#unwritten.add(exchange);
+    this.#writer.schedule();
+  }
+
+  /** Returns the window of DATA that was taken out of the output again. */
+  refundWindow(bytes: number): void {
+    this.#sendWindow += bytes;
   }
 
   /**
@@ -527,6 +534,10 @@ export class Http2Connection
 
   #sendWaiting(): void {
     this.#waiting.release(() => this.sendCapacityBytes() > 0);
+  }
+
+  beforeWrite(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
+    return this.#unwritten.withoutHeld(chunks);
   }
 
   onWritten(): void {

@@ -1,6 +1,7 @@
 import { Abandonable } from "#base/abandonable";
 import type { BufferedFramePosition } from "#http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#http2/protocol";
+import type { GuardedStream } from "#http2/unwritten-data";
 import { BodyCollector } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
@@ -9,6 +10,7 @@ import {
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import {
+  type ResponseGuard,
   type ResponsePartSink,
   type StreamedResponse,
   sendResponseParts,
@@ -24,7 +26,10 @@ export const STREAM_WINDOW_BYTES = 1_048_576;
 const NO_TRAILERS: readonly string[] = [];
 
 /** One stream of a connection: a request and its response. */
-export class Http2Exchange extends Abandonable implements ServerExchange, ResponsePartSink {
+export class Http2Exchange
+  extends Abandonable
+  implements ServerExchange, ResponsePartSink, GuardedStream
+{
   readonly httpVersion = 2;
   readonly id: number;
   /**
@@ -33,8 +38,6 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   sendWindow: number;
   /** True while the connection has this stream on its list of waiting senders. */
   isParked = false;
-  /** See `StreamedResponse`. */
-  isUrgent = false;
   /**
    * The position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set
    * on it.
@@ -66,6 +69,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   #endsWithWaiting = false;
   #trailers: readonly string[] = NO_TRAILERS;
   #onDrain: (() => void) | undefined;
+  #guard: ResponseGuard | undefined;
+  #awaitsGuard = false;
   /** This stream's share of the budget for responses that clients have not read yet. */
   #unreadBytes = 0;
   #client: AbortController | undefined;
@@ -112,6 +117,10 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
 
   get isRequestEnded(): boolean {
     return this.#isRequestEnded;
+  }
+
+  get isGuarded(): boolean {
+    return this.#guard !== undefined;
   }
 
   /** Aborts when the stream closes, for example because the client disconnected. */
@@ -205,13 +214,14 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
 
   async stream(response: StreamedResponse): Promise<void> {
     if (this.#isAnswered || this.#isOver) return;
-    this.isUrgent = response.isUrgent === true;
+    this.#guard = response.whenSendable;
     this.#begin(response, undefined);
     try {
       if (this.#mayHaveBody(response.status)) await sendResponseParts(response, this);
       if (this.#isOver) return;
       this.#trailers = response.trailers?.() ?? NO_TRAILERS;
-      this.#end();
+      if (this.#waiting.length > 0) this.#endsWithWaiting = true;
+      else this.#end();
     } catch (error) {
       // Reset the stream, so that the client cannot mistake a partial response for a complete one.
       if (!this.#isOver) this.#owner.resetStream(this, HTTP2_ERROR.INTERNAL_ERROR);
@@ -248,7 +258,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   /** Sends pending bytes, as far as the windows and the socket allow. */
   pump(): void {
     const waiting = this.#waiting;
-    if (waiting.length === 0) return;
+    if (waiting.length === 0 || this.#awaitsGuard) return;
     while (this.#waitingOffset < waiting.length) {
       const start = this.#waitingOffset;
       const capacityBytes = Math.min(this.sendWindow, this.#owner.sendCapacityBytes());
@@ -264,6 +274,27 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     this.#countUnread(0);
     if (this.#endsWithWaiting) this.#end();
     this.#onDrain?.();
+  }
+
+  holdIfGuarded(): boolean {
+    const allowed = this.#guard?.();
+    if (allowed === undefined) return false;
+    this.#awaitsGuard = true;
+    void allowed.then((isFresh) => {
+      this.#awaitsGuard = false;
+      if (isFresh) this.pump();
+      else if (!this.#isOver) this.#owner.resetStream(this, HTTP2_ERROR.CANCEL);
+    });
+    return true;
+  }
+
+  takeBack(bytes: Uint8Array): void {
+    this.#owner.refundWindow(bytes.length);
+    if (this.#isOver) return;
+    this.sendWindow += bytes.length;
+    this.#waiting = Buffer.concat([bytes, this.#waiting.subarray(this.#waitingOffset)]);
+    this.#waitingOffset = 0;
+    this.#wait();
   }
 
   /** Frees the stream's resources, however it ended. */
@@ -308,8 +339,10 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   }
 
   #write(bytes: Uint8Array, isEnd: boolean): void {
-    this.#waiting = bytes;
-    this.#waitingOffset = 0;
+    // Only bytes that were taken back can still wait when the next part comes.
+    const isAlone = this.#waiting.length === 0;
+    this.#waiting = isAlone ? bytes : Buffer.concat([this.#waiting, bytes]);
+    if (isAlone) this.#waitingOffset = 0;
     this.#endsWithWaiting = isEnd;
     this.pump();
   }

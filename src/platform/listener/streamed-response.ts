@@ -1,3 +1,9 @@
+/**
+ * Returns undefined if bytes may be written now. Otherwise they wait for its promise, which
+ * resolves with false if they have become stale.
+ */
+export type ResponseGuard = () => Promise<boolean> | undefined;
+
 /** A response whose body is sent while it is being produced. */
 export interface StreamedResponse {
   readonly status: number;
@@ -8,8 +14,11 @@ export interface StreamedResponse {
    * when `signal` aborts, which means that the client has disconnected.
    */
   parts(signal: AbortSignal): AsyncIterable<Uint8Array>;
-  /** True if a part must not wait for the end of the event loop's turn, to share a write. */
-  readonly isUrgent?: boolean | undefined;
+  /**
+   * Our own HTTP/2 server asks this just before it writes parts to the socket, and resets the stream
+   * if they are stale. Such a response must have trailers, since its last DATA may be dropped.
+   */
+  readonly whenSendable?: ResponseGuard | undefined;
   /**
    * An optional hook around each wait for a slow client, for example to add a timeout. `drained`
    * resolves when the client can take more. If the hook rejects, the response is aborted.

@@ -3,7 +3,7 @@
 import type { Contract } from "#api/contracts/index";
 import { loadProtobufCodecs } from "#core/messages/message";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import type { StreamedResponse } from "#platform/listener/streamed-response";
+import type { ResponseGuard, StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
@@ -183,18 +183,24 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
   const read = (onTooLarge?: OversizedMessageHandler) =>
     readMessages(parts, { ...options, onTooLarge });
   const headers = [...dialInHeaders(call), ...encodingHeaders(request)];
+  let guard: ResponseGuard | undefined;
+  const setGuard = (given: ResponseGuard): void => {
+    guard = given;
+  };
   const answer = (signal: AbortSignal) => {
     const { pass, operation } = request;
     const { authorizer } = environment;
-    if (pass === undefined || authorizer === undefined) return method(call, read, signal);
+    if (pass === undefined || authorizer === undefined) return method(call, read, signal, setGuard);
     // Each ingested record counts as one call against the token's rate.
     const paced: typeof read = (onTooLarge) =>
       authorizer.pace(read(onTooLarge), pass.identity, signal);
-    return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));
+    const reader = operation === INGRESS_OPERATIONS.ingest ? paced : read;
+    return pass.watch(method(call, reader, signal, setGuard));
   };
-  // A freeze must not fall between the check that this node leads and the write to a worker.
-  const isUrgent = request.operation === INGRESS_OPERATIONS.serve;
-  return { ...streamGrpcResponse(format, answer, headers), isUrgent };
+  const response = streamGrpcResponse(format, answer, headers);
+  // Only a dial-in sets a guard, and it cannot use gRPC-Web, which has no trailers.
+  const mayGuard = request.operation === INGRESS_OPERATIONS.serve && !format.isWeb;
+  return mayGuard ? { ...response, whenSendable: () => guard?.() } : response;
 }
 
 async function* inOnePart(body: Uint8Array): AsyncGenerator<Uint8Array> {

@@ -1,6 +1,7 @@
 /** The built-in gRPC methods, which every node serves whatever services are registered. */
 
 import type { Operation } from "#base/operation";
+import type { ResponseGuard } from "#platform/listener/streamed-response";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
@@ -36,6 +37,7 @@ export type StreamingMethod = (
   call: GrpcCall,
   read: (onTooLarge?: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
   signal: AbortSignal,
+  setGuard: (guard: ResponseGuard) => void,
 ) => AsyncIterable<Uint8Array>;
 
 /**
@@ -93,8 +95,8 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${DIAL_IN_SERVICE}/Serve`]: {
     operation: serve,
-    stream: (call, read, signal) =>
-      authorizeDialIn(call).carry(dialInIdentityOf(call.request), read(), signal),
+    stream: (call, read, signal, setGuard) =>
+      authorizeDialIn(call).carry(dialInIdentityOf(call.request), read(), signal, setGuard),
   },
   [`/${DIAL_IN_SERVICE}/Continue`]: {
     operation: serve,

@@ -7,7 +7,7 @@ import type { ServerError } from "#core/errors/index";
 import type { LinkedWait } from "#core/model/index";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import type { StreamedResponse } from "#platform/listener/streamed-response";
+import type { ResponseGuard, StreamedResponse } from "#platform/listener/streamed-response";
 import type { BudgetSource } from "#runtime/calls/budget-source";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
@@ -48,6 +48,7 @@ export interface DialInService {
     },
     answers: AsyncIterator<Uint8Array>,
     signal: AbortSignal,
+    setGuard: (guard: ResponseGuard) => void,
   ): AsyncIterable<Uint8Array>;
   /**
    * Receives one numbered piece of a dialed-in handler's response, which the handler's process

@@ -4,6 +4,7 @@
  */
 
 import { systemScheduler } from "#async/timers";
+import type { ResponseGuard } from "#platform/listener/streamed-response";
 import { ResendingTransport } from "../transport/resending-transport.ts";
 import {
   type RequestStream,
@@ -73,12 +74,14 @@ export class DialIns {
    * Carries one request over a stream that handlers have opened.
    * @param answers parts of the response, as the handlers send them
    * @param signal aborts when the handlers disconnect
+   * @param setGuard gets the guard that the server asks before it writes the request's parts
    * @returns parts of the request
    */
   async *carry(
     { name, process, stream }: DialInIdentity,
     answers: AsyncIterator<Uint8Array>,
     signal: AbortSignal,
+    setGuard: (guard: ResponseGuard) => void,
   ): AsyncGenerator<Uint8Array> {
     if (this.#isRetired || signal.aborted) return;
     const dispatcher = this.#dispatcherOf(name);
@@ -92,6 +95,7 @@ export class DialIns {
     endWait();
     const exchange = await taken;
     if (exchange === undefined) return;
+    setGuard(() => exchange.guardWrite());
     const pieces = new ResponsePieces();
     if (stream !== undefined) this.#pieces.set(stream, pieces);
     try {

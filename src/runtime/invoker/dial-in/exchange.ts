@@ -15,7 +15,7 @@ import {
   toDialInHeaders,
 } from "./part.ts";
 
-/** The request's guard cannot hold back a part that the server has taken, so parts are small. */
+/** Node's HTTP/2 server cannot hold back a part that it has taken, so parts are small. */
 const PART_BYTES_MAX = 64 * 1024;
 
 /**
@@ -35,6 +35,9 @@ export class DialInExchange implements RequestStream {
   #needsDrain = false;
   #isPaused = false;
   #awaitsGuard = false;
+  #wasHeld = false;
+  /** The server is `taking` a part with data until it asks for the next, and then has it `queued`. */
+  #lastData: "taking" | "queued" | "written" = "written";
   #hasBegun = false;
   /** True once the response has ended or failed. Nothing more is delivered or sent. */
   #isOver = false;
@@ -100,13 +103,15 @@ export class DialInExchange implements RequestStream {
   /** Yields the parts to send to the handlers, until the exchange ends. */
   async *outgoing(): AsyncGenerator<DialInPart> {
     while (!this.#isOver) {
-      const allowed = this.#waiting[0]?.data && this.#whenSendable?.();
+      const allowed = this.#waiting[0]?.data && this.#askGuard();
       void allowed?.then(() => this.#wakeSender?.());
       this.#awaitsGuard = allowed !== undefined;
       const part = this.#awaitsGuard ? undefined : this.#waiting.shift();
       if (part !== undefined) {
         this.#waitingBytes -= part.data?.length ?? 0;
+        if (part.data !== undefined) this.#lastData = "taking";
         yield part;
+        if (part.data !== undefined) this.#lastData = "queued";
         this.#drained();
       } else {
         await new Promise<void>((resolve) => {
@@ -114,6 +119,19 @@ export class DialInExchange implements RequestStream {
         });
       }
     }
+  }
+
+  /**
+   * The server calls this just before it writes parts of `outgoing`, which may have waited there
+   * through a freeze. Heartbeats alone are never held.
+   */
+  guardWrite(): Promise<boolean> | undefined {
+    if (this.#lastData === "written") return undefined;
+    const allowed = this.#askGuard();
+    if (allowed !== undefined) return allowed.then(() => !this.#isOver);
+    if (this.#wasHeld && this.#isOver) return Promise.resolve(false);
+    if (this.#lastData === "queued") this.#lastData = "written";
+    return undefined;
   }
 
   /** Delivers a part of the response. Resolves when the reader is ready for the next part. */
@@ -155,6 +173,12 @@ export class DialInExchange implements RequestStream {
     this.isLost = error.code === "CONNECTION_LOST";
     this.#finish();
     this.#handlers.onError(error);
+  }
+
+  #askGuard(): Promise<void> | undefined {
+    const allowed = this.#whenSendable?.();
+    this.#wasHeld ||= allowed !== undefined;
+    return allowed;
   }
 
   #send(part: DialInPart): void {

@@ -19,20 +19,3 @@ test.for([
 
   expect(owner.onWritten).toHaveBeenCalledTimes(calls);
 });
-
-test.each([
-  ["schedule", []],
-  ["hurry", [18]],
-] as const)("after %s, the writes before the next event have %j bytes", async (how, expected) => {
-  const sizes: number[] = [];
-  const socket = new Duplex({ read() {}, write: ({ length }) => void sizes.push(length) });
-  const writer = new SocketWriter(socket, { onWritten() {}, onOverflow() {}, onFinished() {} });
-
-  for (let frame = 0; frame < 2; frame++) {
-    writer.output.writeRaw(new Uint8Array(9));
-    writer[how]();
-  }
-  await new Promise(process.nextTick);
-
-  expect(sizes).toEqual(expected);
-});

@@ -40,6 +40,7 @@ import {
 } from "#http2/protocol";
 import { ReceiveWindow } from "#http2/receive-window";
 import { type ByteSocket, SocketWriter, type SocketWriterOwner } from "#http2/socket-writer";
+import { UnwrittenData } from "#http2/unwritten-data";
 import { WaitingSenders } from "#http2/waiting-senders";
 import { connectTimeoutError, type WitnessRoutes } from "../ping-deadline.ts";
 import { TransportError } from "../transport.ts";
@@ -51,7 +52,6 @@ import { KeepAlive } from "./keep-alive.ts";
 import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
 import { closedSocketError, type SocketHooks } from "./socket.ts";
 import type { Http2Stream } from "./stream.ts";
-import { UnwrittenData } from "./unwritten-data.ts";
 
 /**
  * A peer with a short round trip counts as not reading if it sends no window update for this long.

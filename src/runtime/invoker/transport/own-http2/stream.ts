@@ -16,6 +16,7 @@ import type { ReceivedDataFrame } from "#http2/frame-receiver";
 import type { BufferedFramePosition } from "#http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR, http2ErrorName } from "#http2/protocol";
 import { nextReceiveWindowBytes } from "#http2/receive-window";
+import type { GuardedStream } from "#http2/unwritten-data";
 import {
   type RequestStream,
   type StreamHandlers,
@@ -37,7 +38,7 @@ export interface StreamQueue {
   onQueuedReset(stream: Http2Stream): void;
 }
 
-export class Http2Stream implements RequestStream {
+export class Http2Stream implements RequestStream, GuardedStream {
   readonly request: TransportRequest;
   /** The HTTP/2 stream id, or 0 until a connection has taken the stream. */
   id = 0;
@@ -196,7 +197,6 @@ export class Http2Stream implements RequestStream {
     }
   }
 
-  /** Stops sending for as long as the request's guard asks for. Returns false if it does not. */
   holdIfGuarded(): boolean {
     // A stream that both sides have ended needs its last frame, or the peer would keep it open.
     const allowed = this.#endSent && this.#remoteEnded ? undefined : this.request.whenSendable?.();
@@ -209,7 +209,6 @@ export class Http2Stream implements RequestStream {
     return true;
   }
 
-  /** Queues the latest bytes of a held stream again, since its connection has not written them. */
   takeBack(bytes: Uint8Array): void {
     (this.#creditTo as Http2Connection).sendWindow += bytes.length;
     if (this.#connection === undefined) return;

@@ -30,7 +30,7 @@ test("signs of life come back while a stream waits and while handlers work", asy
   const dialIns = new DialIns();
   const sent = new Sent();
   const { signal } = new AbortController();
-  const received = dialIns.carry({ name: "away", process: "a" }, sent, signal);
+  const received = dialIns.carry({ name: "away", process: "a" }, sent, signal, () => {});
   const heard: string[] = [];
 
   sent.send(BEAT);
@@ -65,7 +65,7 @@ test("signs of life come back while a stream waits and while handlers work", asy
 test("a stream that handlers withdraw ends without a request", async () => {
   const [dialIns, sent] = [new DialIns(), new Sent()];
   const { signal } = new AbortController();
-  const next = dialIns.carry({ name: "away", process: "a" }, sent, signal).next();
+  const next = dialIns.carry({ name: "away", process: "a" }, sent, signal, () => {}).next();
   const wasConnected = dialIns.isConnected("away");
 
   sent.send(dialInPartCodec.encode({ isEnd: true }));

@@ -12,7 +12,8 @@ function start() {
   const connection = new AbortController();
   let next = Promise.withResolvers<IteratorResult<Uint8Array>>();
   const answers = { next: () => next.promise };
-  const carry = () => dialIns.carry({ name: "away", process: "" }, answers, connection.signal);
+  const carry = () =>
+    dialIns.carry({ name: "away", process: "" }, answers, connection.signal, () => {});
   /** Resolves with the number of parts that the handlers have got. */
   const dial = async () => {
     let count = 0;

@@ -1,5 +1,13 @@
-import { CONNECTION_PREFACE, FRAME, FRAME_HEADER_BYTES } from "#http2/protocol";
-import type { Http2Stream } from "./stream.ts";
+import { CONNECTION_PREFACE, FRAME, FRAME_HEADER_BYTES } from "./protocol.ts";
+
+/** A stream whose bytes may become stale before they are written. */
+export interface GuardedStream {
+  readonly id: number;
+  /** Stops sending for as long as the stream's guard asks for. Returns false if it does not. */
+  holdIfGuarded(): boolean;
+  /** Queues the latest bytes of a held stream again, since its connection has not written them. */
+  takeBack(bytes: Uint8Array): void;
+}
 
 /**
  * Knows which streams have DATA in a connection's output, and asks their guards just before the
@@ -7,14 +15,14 @@ import type { Http2Stream } from "./stream.ts";
  * already. A stream that has to wait gets its bytes back, so the others on its connection go on.
  */
 export class UnwrittenData {
-  readonly #streams: Http2Stream[] = [];
+  readonly #streams: GuardedStream[] = [];
 
-  add(stream: Http2Stream): void {
+  add(stream: GuardedStream): void {
     if (this.#streams.at(-1) !== stream) this.#streams.push(stream);
   }
 
   withoutHeld(chunks: readonly Uint8Array[]): readonly Uint8Array[] {
-    let held: Map<number, Http2Stream> | undefined;
+    let held: Map<number, GuardedStream> | undefined;
     for (let stream = this.#streams.pop(); stream !== undefined; stream = this.#streams.pop()) {
       if (stream.holdIfGuarded()) held = (held ?? new Map()).set(stream.id, stream);
     }
@@ -23,7 +31,7 @@ export class UnwrittenData {
 }
 
 /** Gives these streams the payloads of their DATA frames, and returns all other frames. */
-function returnData(output: Buffer, streams: ReadonlyMap<number, Http2Stream>): Buffer {
+function returnData(output: Buffer, streams: ReadonlyMap<number, GuardedStream>): Buffer {
   const hasPreface = output.toString("latin1", 0, CONNECTION_PREFACE.length) === CONNECTION_PREFACE;
   let offset = hasPreface ? CONNECTION_PREFACE.length : 0;
   const kept = [output.subarray(0, offset)];
