@@ -469,9 +469,11 @@ export class Http2Connection
     }
   }
 
-  onStreamFault(streamId: number, http2Code: number): void {
+  onStreamFault(streamId: number, http2Code: number, message: string): void {
     const exchange = this.#streams.get(streamId);
-    if (exchange !== undefined) this.resetStream(exchange, http2Code);
+    // Only an open stream may be reset, so the connection ends instead (RFC 9113, 5.4).
+    if (exchange === undefined) throw new ConnectionFault(http2Code, message);
+    this.resetStream(exchange, http2Code);
   }
 
   onSettings({ initialWindowBytes }: PeerSettings): void {

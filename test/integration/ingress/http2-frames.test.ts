@@ -286,6 +286,20 @@ describe("a connection ends with a reason", () => {
     await client.seen("closed");
   });
 
+  test.each([
+    ["a PRIORITY frame of odd size", "FRAME_SIZE_ERROR", FRAME.PRIORITY],
+    ["a WINDOW_UPDATE of zero", "PROTOCOL_ERROR", FRAME.WINDOW_UPDATE],
+  ] as const)("after %s for a closed stream, but not for an open one", async (_, code, type) => {
+    const { client } = await start((exchange) => exchange.method === "GET" && answer(exchange));
+
+    client.send(post(1), frameBytes(type, 0, 1, uint32(0)), get(3));
+    await client.seen(`RST_STREAM 1 ${HTTP2_ERROR[code]}`);
+    await client.seen("DATA 3");
+    client.send(frameBytes(type, 0, 3, uint32(0)));
+
+    await client.seen(`GOAWAY 0 ${HTTP2_ERROR[code]}`);
+  });
+
   test("after a frame behind the end of its stream", async () => {
     const { client } = await start(answer);
 
