@@ -72,7 +72,7 @@ const REWRITE_BYTES_MAX = 4 * 1024 * 1024;
  * The lower of this limit and `REWRITE_BYTES_MAX` applies.
  */
 const REWRITE_SEGMENT_SHARE = 1 / 8;
-/** A record names only its group, so recovery would apply a late one to the group's next replica. */
+/** A record names only its group, so recovery would give a late one to the next replica. */
 const NO_LATE_RECORDS = "a destroyed replica writes no record";
 
 /**

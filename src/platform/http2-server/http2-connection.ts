@@ -41,14 +41,12 @@ import { UnwrittenData } from "#http2/unwritten-data";
 import { WaitingSenders } from "#http2/waiting-senders";
 import type { BodyLimits } from "#platform/listener/body-collector";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
-import type { DateHeader } from "#platform/listener/date-header";
 import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
 import { ClosedStreams, type StreamEndReason } from "./closed-streams.ts";
 import { GracefulClose, type GracefulCloseOwner } from "./graceful-close.ts";
 import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";
-import type { Http2Timeouts } from "./http2-timeouts.ts";
+import type { Http2Host } from "./http2-host.ts";
 import { type RequestHead, requestHeadDecoder } from "./request-head.ts";
-import type { ResponseHeaderEncoder } from "./response-fields.ts";
 import { PendingUploadResets } from "./unwanted-uploads.ts";
 
 /** Bytes that a client may send on all streams of a connection together. */
@@ -71,18 +69,6 @@ const FRAMES_PER_DATA_FRAME = 4;
  */
 const NO_PATH = { heardAtMs: 0, roundTripMs: 0 };
 const PING_BYTES = 8;
-
-export interface Http2Host {
-  readonly onExchange: (exchange: Http2Exchange) => void;
-  readonly bodies: BodyLimits;
-  readonly answers: ByteBudget;
-  readonly fields: ResponseHeaderEncoder;
-  readonly date: DateHeader;
-  readonly concurrentStreamsMax: number;
-  readonly waits: Http2Timeouts;
-  readonly nowMs: () => number;
-  readonly onClosed: (connection: Http2Connection) => void;
-}
 
 /**
  * Serves HTTP/2 on one socket. It keeps an `Http2Exchange` for each open stream, passes received

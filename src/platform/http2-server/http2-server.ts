@@ -7,7 +7,8 @@ import type { ConnectionServer } from "#platform/listener/connection-server";
 import { DateHeader } from "#platform/listener/date-header";
 import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import { Http2Connection, type Http2Host } from "./http2-connection.ts";
+import { Http2Connection } from "./http2-connection.ts";
+import type { Http2Host } from "./http2-host.ts";
 import { DEFAULT_TIMEOUTS, type Http2Timeouts } from "./http2-timeouts.ts";
 import { ResponseHeaderEncoder } from "./response-fields.ts";
 

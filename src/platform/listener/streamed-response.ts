@@ -15,8 +15,8 @@ export interface StreamedResponse {
    */
   parts(signal: AbortSignal): AsyncIterable<Uint8Array>;
   /**
-   * Our own HTTP/2 server asks this just before it writes parts to the socket, and resets the stream
-   * if they are stale. Such a response must have trailers, since its last DATA may be dropped.
+   * Our own HTTP/2 server asks this just before it writes parts, and resets the stream if
+   * they are stale. Such a response must have trailers, since its last DATA may be dropped.
    */
   readonly whenSendable?: ResponseGuard | undefined;
   /**

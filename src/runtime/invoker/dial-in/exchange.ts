@@ -36,7 +36,7 @@ export class DialInExchange implements RequestStream {
   #isPaused = false;
   #awaitsGuard = false;
   #wasHeld = false;
-  /** The server is `taking` a part with data until it asks for the next, and then has it `queued`. */
+  /** The server is `taking` a part with data until it asks for the next. It is `queued` then. */
   #lastData: "taking" | "queued" | "written" = "written";
   #hasBegun = false;
   /** True once the response has ended or failed. Nothing more is delivered or sent. */

@@ -1,7 +1,6 @@
 import { expect, test, vi } from "vitest";
-import type { Http2Stream } from "#runtime/invoker/transport/own-http2/stream";
-import { UnwrittenData } from "#runtime/invoker/transport/own-http2/unwritten-data";
-import { stub } from "../../../stub.ts";
+import { type GuardedStream, UnwrittenData } from "#http2/unwritten-data";
+import { stub } from "../../stub.ts";
 
 const [DATA, HEADERS] = [0, 1];
 const frame = (type: number, id: number, text: string) =>
@@ -16,7 +15,7 @@ test.each(["", "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"])(
       holdIfGuarded: () => id !== 3,
       takeBack: vi.fn(),
     }));
-    for (const index of [0, 1, 2, 0]) unwritten.add(stub<Http2Stream>(streams[index] ?? {}));
+    for (const index of [0, 1, 2, 0]) unwritten.add(stub<GuardedStream>(streams[index] ?? {}));
     const kept = [Buffer.from(text), frame(HEADERS, 1, "head"), frame(DATA, 3, "free")];
     const output = [...kept, frame(DATA, 1, "a"), frame(DATA, 5, "c"), frame(DATA, 1, "b")];
 
