@@ -27,7 +27,7 @@ import { DigestHistory } from "./digest/digest-history.ts";
 import type { Digester, ReplicaDigest } from "./digest/digester.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 import { CarriedAttempts } from "./leadership/carried-attempts.ts";
-import type { LeaderServices } from "./leadership/leader-services.ts";
+import { hasOtherHolders, type LeaderServices } from "./leadership/leader-services.ts";
 import type { DeliveryCallbacks } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
 import { LARGE_PROPOSAL_BYTES } from "./leadership/proposal-backlog.ts";
@@ -239,7 +239,7 @@ export class PartitionProcessor implements StateMachine {
 
   #confirm(): Promise<void> | undefined {
     const { log, services } = this.#options;
-    if (services.replicaNodes(this.partitionId).length < 2) return undefined;
+    if (!hasOtherHolders(services, this.partitionId)) return undefined;
     return log.readIndex().then(
       () => undefined,
       () => Promise.reject(this.#notLeader()),

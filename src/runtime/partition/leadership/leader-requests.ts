@@ -12,6 +12,7 @@ import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
 import type { AttemptsElsewhere } from "./attempts-elsewhere.ts";
 import type { LeaderOptions } from "./leader-options.ts";
+import { hasOtherHolders } from "./leader-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { precompressCommand } from "./precompression.ts";
 import { LARGE_PROPOSAL_BYTES, type ProposalBacklog } from "./proposal-backlog.ts";
@@ -35,8 +36,7 @@ export class LeaderRequests {
   // `buildLogCommand` gets the following on every request. As fields, they are allocated once.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
-  readonly #isReplicated = () =>
-    this.#options.services.replicaNodes(this.#options.partitionId).length > 1;
+  readonly #isReplicated = () => hasOtherHolders(this.#options.services, this.#options.partitionId);
   readonly #isInStep = (id: InvocationId) =>
     this.#backlog.holds(id) ||
     this.#elsewhere.has(id) ||

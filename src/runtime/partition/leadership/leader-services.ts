@@ -99,3 +99,8 @@ export interface LeaderServices {
    */
   onLeaderFailed(partitionId: number, error: unknown): void;
 }
+
+/** True if another node may lead a partition next. A replica that is moving away still can. */
+export function hasOtherHolders(services: LeaderServices, partitionId: number): boolean {
+  return services.holderNodes(partitionId).some((nodeId) => nodeId !== services.nodeId);
+}

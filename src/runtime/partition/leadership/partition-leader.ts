@@ -32,6 +32,7 @@ import type { DigestCheck } from "./digest-check.ts";
 import { dispatchToInvoker } from "./dispatch-to-invoker.ts";
 import type { LeaderOptions } from "./leader-options.ts";
 import { LeaderRequests } from "./leader-requests.ts";
+import { hasOtherHolders } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import type { LeaderTask, LeaderTaskContext } from "./leader-task.ts";
 import type { DeliveryCallbacks, OutboxShuffle } from "./outbox-shuffle.ts";
@@ -205,8 +206,7 @@ export class PartitionLeader implements InvokerHost {
 
   /** True if the attempts can go on when this leadership ends. */
   get mayHandOver(): boolean {
-    const holders = this.#options.services.holderNodes(this.partitionId);
-    return this.#reports.mayForward && holders.length > 1;
+    return this.#reports.mayForward && hasOtherHolders(this.#options.services, this.partitionId);
   }
 
   /** @param carried takes the running attempts. Without it, they are aborted. */
