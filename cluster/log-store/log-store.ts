@@ -115,7 +115,12 @@ export class LogStore {
     this.#options = options;
     this.#disk = disk;
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-    const recovered = recoverLog(disk, (record, origin) => this.#recover(record, origin));
+    const unnamed: GroupLog[] = [];
+    const recovered = recoverLog(
+      disk,
+      (record, origin) => this.#recover(record, origin, unnamed),
+      () => this.#dropLeftovers(unnamed),
+    );
     for (const log of this.#logs.values()) assertComplete(log, recovered);
     if (recovered.isCut) options.logger.info("Truncated an incomplete write at the end of the log");
     this.#salt = recovered.salt ?? randomSalt(options.random);
@@ -443,16 +448,13 @@ export class LogStore {
     this.#isDirtySegments = true;
   }
 
-  #recover(record: DecodedLogRecord, origin: RecoveredRecordSource): void {
+  #recover(record: DecodedLogRecord, origin: RecoveredRecordSource, unnamed: GroupLog[]): void {
     if (record.kind === "replica") {
       this.#recoverReplica(record.group, record);
       return;
     }
-    const known = this.#logs.get(record.group);
-    // Releases up to 0.6.0 could compact a destroyed replica's log, and repeat that in checkpoints.
-    // The group's next replica is named before its first record, so these belong to no log.
-    if (known === undefined && this.#destroyed.has(record.group)) return;
-    const log = known ?? this.#newLog(record.group);
+    if (!this.#logs.has(record.group)) unnamed.push(this.#newLog(record.group));
+    const log = this.group(record.group);
     switch (record.kind) {
       case "entries": {
         const { firstIndex, count, term, offset, bytes, changeIndex } = record;
@@ -480,6 +482,18 @@ export class LogStore {
         return;
       case "reset":
         log.reset({ index: record.index, term: record.term });
+    }
+  }
+
+  /**
+   * Releases up to 0.6.0 could compact a destroyed replica's log, and repeat that in checkpoints.
+   * The group's next replica is named in the batch that begins its log, so any other is a leftover.
+   * @param unnamed the logs that the last batch has begun without a name. This empties it
+   */
+  #dropLeftovers(unnamed: GroupLog[]): void {
+    for (let log = unnamed.pop(); log !== undefined; log = unnamed.pop()) {
+      const isLeftover = log.replicaId === 0 && this.#destroyed.has(log.group);
+      if (isLeftover && this.#holds(log)) this.#logs.delete(log.group);
     }
   }
 

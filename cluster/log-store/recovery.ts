@@ -68,9 +68,14 @@ interface Scan {
  * The last segment may end in a torn write. No caller has relied on that write, so it is discarded.
  * But an invalid batch was once durable if a valid batch follows it, or if it is before the end
  * that the next segment's header records. That is corruption.
+ * @param onBatchEnd called after the last record of each batch
  * @throws ClusterError `LOG_CORRUPTED` with segment and offset, `FORMAT_UNSUPPORTED`
  */
-export function recoverLog(disk: LogDisk, visit: RecordVisitor): RecoveredLog {
+export function recoverLog(
+  disk: LogDisk,
+  visit: RecordVisitor,
+  onBatchEnd?: () => void,
+): RecoveredLog {
   const sequences = segmentSequences(disk);
   const segments: RecoveredSegment[] = [];
   let scan: Scan | undefined;
@@ -87,7 +92,7 @@ export function recoverLog(disk: LogDisk, visit: RecordVisitor): RecoveredLog {
     }
     assertFollows(file, scan, previousEnd);
     scan ??= { salt: file.header.salt, nextBatchSequence: undefined, lastBatchOffset: 0 };
-    const end = visitBatches(file, scan, visit);
+    const end = visitBatches(file, scan, visit, onBatchEnd);
     if (isLast) {
       assertTorn(file, scan, end);
       isCut = decodeBatchHeader(file.bytes, end, scan.salt) !== undefined;
@@ -178,7 +183,12 @@ function assertFollows(
 }
 
 /** Visits the valid batches; returns where the first invalid one, or the free space, starts. */
-function visitBatches(file: SegmentFile, scan: Scan, visit: RecordVisitor): number {
+function visitBatches(
+  file: SegmentFile,
+  scan: Scan,
+  visit: RecordVisitor,
+  onBatchEnd: (() => void) | undefined,
+): number {
   let offset = SEGMENT_HEADER_BYTES;
   scan.lastBatchOffset = 0;
   for (;;) {
@@ -188,6 +198,7 @@ function visitBatches(file: SegmentFile, scan: Scan, visit: RecordVisitor): numb
     if (scan.nextBatchSequence !== undefined && sequence !== scan.nextBatchSequence) return offset;
     const origin = { segment: file.sequence, batch: sequence };
     for (const record of batch.records) visit(record, origin);
+    onBatchEnd?.();
     scan.nextBatchSequence = sequence + 1;
     scan.lastBatchOffset = offset;
     offset = alignUp(batch.end);

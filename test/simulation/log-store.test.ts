@@ -230,6 +230,35 @@ describe("a destroyed replica", () => {
     expect(firstIndexes).toEqual(how === "alone" ? [1] : [1, 1]);
   });
 
+  test("leaves no log behind if its late marker begins the oldest segment", async () => {
+    const node = new Store(1);
+    await node.open();
+    node.store.createGroup(GROUP + 1, CONF_STATE, 1);
+    await node.durable(node.store.createGroup(GROUP, CONF_STATE, 3));
+    await node.durable(node.store.destroyReplica(GROUP, 3));
+    const other = node.store.group(GROUP + 1);
+    const { addCompaction } = LogBatch.prototype;
+    vi.spyOn(LogBatch.prototype, "addCompaction").mockImplementationOnce(function (
+      this: LogBatch<unknown>,
+      ...record
+    ) {
+      addCompaction.apply(this, record);
+      this.addCompaction(GROUP, { index: 8, term: 1 });
+    });
+    // This batch is too large for the first segment, and leaves nothing there that is needed.
+    const large = { ...entryOf(2), data: new Uint8Array(SEGMENT_BYTES) };
+    const sequence = node.store.append(other, [entryOf(1), large], undefined);
+    node.store.compact(other, 1);
+    await node.durable(sequence);
+    vi.restoreAllMocks();
+    await node.world.runFor(1_000);
+    node.crash();
+
+    await node.open();
+
+    expect([node.store.segmentCount, node.store.groups()]).toEqual([1, [GROUP + 1]]);
+  });
+
   test("leaves no log behind if an earlier release has compacted it late", async () => {
     const node = new Store(1);
     await node.open();
