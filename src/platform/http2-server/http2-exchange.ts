@@ -277,7 +277,7 @@ export class Http2Exchange
   }
 
   holdIfGuarded(): boolean {
-    const allowed = this.#guard?.();
+    const allowed = this.#guard?.(this.#waiting.length > 0);
     if (allowed === undefined) return false;
     this.#awaitsGuard = true;
     void allowed.then((isFresh) => {

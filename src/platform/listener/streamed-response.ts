@@ -1,8 +1,9 @@
 /**
  * Returns undefined if bytes may be written now. Otherwise they wait for its promise, which
  * resolves with false if they have become stale.
+ * @param hasRest true if the server holds further bytes, which this write leaves out
  */
-export type ResponseGuard = () => Promise<boolean> | undefined;
+export type ResponseGuard = (hasRest: boolean) => Promise<boolean> | undefined;
 
 /** A response whose body is sent while it is being produced. */
 export interface StreamedResponse {

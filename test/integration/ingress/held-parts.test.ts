@@ -58,7 +58,7 @@ async function start() {
     };
     return { stream, request, parts, received, freeze };
   };
-  return { dial, settle };
+  return { dial, settle, client };
 }
 
 function partsOf(bytes: Buffer) {
@@ -125,6 +125,26 @@ test.each(["leads", "is deposed"])(
     expect(received().length).toBe(fate === "leads" ? body.length : beforeBytes);
   },
 );
+
+test("bytes that were held once are guarded until the last is written", async () => {
+  const { dial, settle, client } = await start();
+  const { stream, request, parts, freeze } = await dial();
+  request.write(bodyOf(40_000));
+  await whenTaken();
+  const thaw = freeze();
+  await new Promise((resolve) => client.settings({ initialWindowSize: 10_000 }, resolve));
+  stream.pause();
+  thaw(false);
+  await settle();
+
+  freeze();
+  stream.resume();
+  client.settings({ initialWindowSize: 65_535 });
+  await settle();
+  await settle();
+
+  expect(parts()).toEqual([]);
+});
 
 test("a node that learns of its successor before the turn's write sends nothing", async () => {
   const { dial } = await start();

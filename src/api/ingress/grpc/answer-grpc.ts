@@ -200,7 +200,7 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
   const response = streamGrpcResponse(format, answer, headers);
   // Only a dial-in sets a guard, and it cannot use gRPC-Web, which has no trailers.
   const mayGuard = request.operation === INGRESS_OPERATIONS.serve && !format.isWeb;
-  return mayGuard ? { ...response, whenSendable: () => guard?.() } : response;
+  return mayGuard ? { ...response, whenSendable: (hasRest) => guard?.(hasRest) } : response;
 }
 
 async function* inOnePart(body: Uint8Array): AsyncGenerator<Uint8Array> {

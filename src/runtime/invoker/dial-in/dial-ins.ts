@@ -95,7 +95,7 @@ export class DialIns {
     endWait();
     const exchange = await taken;
     if (exchange === undefined) return;
-    setGuard(() => exchange.guardWrite());
+    setGuard((hasRest) => exchange.guardWrite(hasRest));
     const pieces = new ResponsePieces();
     if (stream !== undefined) this.#pieces.set(stream, pieces);
     try {

@@ -125,12 +125,12 @@ export class DialInExchange implements RequestStream {
    * The server calls this just before it writes parts of `outgoing`, which may have waited there
    * through a freeze. Heartbeats alone are never held.
    */
-  guardWrite(): Promise<boolean> | undefined {
+  guardWrite(hasRest: boolean): Promise<boolean> | undefined {
     if (this.#lastData === "written") return undefined;
     const allowed = this.#askGuard();
     if (allowed !== undefined) return allowed.then(() => !this.#isOver);
     if (this.#wasHeld && this.#isOver) return Promise.resolve(false);
-    if (this.#lastData === "queued") this.#lastData = "written";
+    if (this.#lastData === "queued" && !hasRest) this.#lastData = "written";
     return undefined;
   }
 
