@@ -71,7 +71,7 @@ export function createConnectCommand(run: (request: ConnectArguments) => Promise
         .argParser(parseShutdownTimeout)
         .default(parseShutdownTimeout(SHUTDOWN_TIMEOUT), SHUTDOWN_TIMEOUT),
     )
-    .option("--force", "register again: needed once the services have changed")
+    .option("--force", "register again, as after a change of options or a removed handler")
     .option("--apply-rules", APPLY_RULES_HELP)
     .option(
       "--breaking",
