@@ -13,7 +13,7 @@ export interface LeaderOptions {
   readonly logger: Logger;
   /**
    * Confirms that this node still leads, which a leader that is cut off cannot know by itself.
-   * Rejects with `PARTITION_NOT_LEADER`. Returns undefined if the partition has only one replica.
+   * Rejects with `PARTITION_NOT_LEADER`. Returns undefined if no other node has a replica.
    */
   confirm(): Promise<void> | undefined;
   /** Whether proposals have a reason to wait: the log is full, or leadership is ending. */

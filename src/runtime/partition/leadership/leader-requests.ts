@@ -12,7 +12,6 @@ import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
 import type { AttemptsElsewhere } from "./attempts-elsewhere.ts";
 import type { LeaderOptions } from "./leader-options.ts";
-import { hasOtherHolders } from "./leader-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { precompressCommand } from "./precompression.ts";
 import { LARGE_PROPOSAL_BYTES, type ProposalBacklog } from "./proposal-backlog.ts";
@@ -36,7 +35,6 @@ export class LeaderRequests {
   // `buildLogCommand` gets the following on every request. As fields, they are allocated once.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
-  readonly #isReplicated = () => hasOtherHolders(this.#options.services, this.#options.partitionId);
   readonly #isInStep = (id: InvocationId) =>
     this.#backlog.holds(id) ||
     this.#elsewhere.has(id) ||
@@ -93,7 +91,6 @@ export class LeaderRequests {
       clock: services.clock,
       random: services.random,
       format: services.format(),
-      isReplicated: this.#isReplicated,
       triggers: this.#triggers,
       isInStep: this.#isInStep,
     });
@@ -168,9 +165,8 @@ export class LeaderRequests {
   }
 
   #refusalOf(result: Exclude<ProposeResult, "accepted">): ServerError {
-    return proposalRefusalError(result, {
-      partitionId: this.#options.partitionId,
-      isAlone: !this.#isReplicated(),
-    });
+    const { partitionId, services } = this.#options;
+    const isAlone = services.replicaNodes(partitionId).length < 2;
+    return proposalRefusalError(result, { partitionId, isAlone });
   }
 }

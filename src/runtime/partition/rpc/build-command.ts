@@ -43,8 +43,6 @@ export interface CommandBuildContext {
   readonly format: number;
   /** The timestamp that this leader assigned to the last request to trigger a schedule. */
   readonly triggers: { lastMs: number };
-  /** Returns true if the partition has other replicas, which may lead next. */
-  isReplicated(): boolean;
   /** Whether a step of an invocation is running, or its result is on its way to the log. */
   isInStep(id: InvocationId): boolean;
 }
@@ -80,11 +78,9 @@ export function buildLogCommand(
       const { mode } = request;
       const content = withKnownTrace(request.request, context.format);
       const isFresh = request.fresh ? true : undefined;
-      // Retries need to be recognized only if the partition is replicated. With a single replica
-      // the request is local, so no reply can get lost.
-      const plain = context.isReplicated() ? "" : undefined;
+      // Even a lone replica has to recognize retries, since its partition may move during the call.
       const isNoted = formatAllows(context.format, "submissions");
-      return ({ requestId, deduplicationId = plain }) => {
+      return ({ requestId, deduplicationId = "" }) => {
         const submission = isNoted ? deduplicationId : undefined;
         return { kind: "invoke", request: content, requestId, mode, isFresh, submission };
       };

@@ -42,7 +42,7 @@ test.for([
   async ([format, ofCall, ofRequest]) => {
     const event = { kind: "command", command: { kind: "call", call: { traceParent: PARENT } } };
     const request = { kind: "append-invocation", request: { traceParent: `${PARENT}\na=1` } };
-    const context = { format, isReplicated: () => false } as CommandBuildContext;
+    const context = { format } as CommandBuildContext;
 
     const [noted] = adaptEventsToFormat([event as AttemptEvent], format) as readonly unknown[];
     const built = await buildLogCommand(request as LoggedRequest, context);
