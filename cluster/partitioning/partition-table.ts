@@ -53,6 +53,12 @@ export class PartitionTable {
     return this.#byId.get(partitionId);
   }
 
+  /** Returns the nodes that may lead a partition. Those whose replica is leaving come last. */
+  holdersOf(partitionId: number): number[] {
+    const { replicas = [], leaving = [] } = this.find(partitionId) ?? {};
+    return [...replicas, ...leaving].map(({ nodeId }) => nodeId);
+  }
+
   /** Id of the partition that owns a partition key (unsigned 64 bits). */
   partitionIdOf(key: bigint): number {
     if (this.#isEqual) return uniformPartitionOfKey(key, this.partitions.length);

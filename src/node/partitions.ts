@@ -306,8 +306,7 @@ export class NodePartitions {
         caches: this.#node.caches,
         nodesOf: (partitionId) =>
           started.table.find(partitionId)?.replicas.map(({ nodeId }) => nodeId) ?? [],
-        leavingNodesOf: (partitionId) =>
-          started.table.find(partitionId)?.leaving?.map(({ nodeId }) => nodeId) ?? [],
+        holdersOf: (partitionId) => started.table.holdersOf(partitionId),
         silentMsOf: watchMachineSilence(started, world.clock),
         load: () => ({
           own: world.cluster.busyShare?.() ?? 0,

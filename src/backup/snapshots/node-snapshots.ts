@@ -175,7 +175,7 @@ export class NodeSnapshots {
       archive,
       scheduler,
       partitionIds: () => host.allPartitionIds,
-      nodesOf: (id) => cluster.table.find(id)?.replicas.map(({ nodeId }) => nodeId) ?? [],
+      nodesOf: (id) => cluster.table.holdersOf(id),
       appliedIndex: (id) => host.processor(id)?.appliedIndex ?? 0,
       saveDocuments: () => this.#options.requireRestorable(metadata).then(saveDocuments),
       trimLog: (id, index) => host.cutLog(id, Math.min(index, neededAfter(id) ?? index)),

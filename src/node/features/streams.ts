@@ -27,10 +27,7 @@ export function openStreams(parts: NodeParts) {
     nodeId: cluster.membership.self.nodeId,
     calls: cluster.calls,
     take: (sign) => parts.deployments.signsOfLife.take(sign),
-    holdersOf(id) {
-      const { replicas = [], leaving = [] } = cluster.table.find(host.partitionOf(id)) ?? {};
-      return [...replicas, ...leaving].map(({ nodeId }) => nodeId);
-    },
+    holdersOf: (id) => cluster.table.holdersOf(host.partitionOf(id)),
   });
   const drafts = new LiveDrafts({ host, attempts, clock: world.clock, scheduler: world.scheduler });
   const createKeys = keyMaker(parts);

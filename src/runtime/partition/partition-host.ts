@@ -156,7 +156,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       calls,
       scheduler,
       feed: this.#changes,
-      nodeIds: () => [...new Set(this.allPartitionIds.flatMap((id) => options.peers.nodesOf(id)))],
+      nodeIds: () => [...new Set(this.allPartitionIds.flatMap(this.#services.holderNodes))],
     });
     const watches = new IndexWatchService({ nodeId, clock, invoker, processor, tables, flush });
     this.#router = new PartitionRouter({
@@ -572,7 +572,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       rules: this.rules,
       partitionOf: (id) => this.partitionOf(id),
       replicaNodes: (partitionId) => peers.nodesOf(partitionId),
-      holderNodes: (id) => [...peers.nodesOf(id), ...(peers.leavingNodesOf?.(id) ?? [])],
+      holderNodes: (id) => peers.holdersOf(id),
       deliver: (partitionId, command, outcome) =>
         this.#router.deliver(partitionId, command, outcome),
       busyHandlersOf: serveBusyHandlers(peers, invoker, (id) => this.#processors.get(id)),

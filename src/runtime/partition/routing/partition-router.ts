@@ -52,8 +52,8 @@ export interface PartitionPeers {
    * Returns the nodes that hold a replica of a partition, according to the current partition table.
    */
   nodesOf(partitionId: number): readonly number[];
-  /** Returns the further nodes whose replica of a partition is moving away. */
-  leavingNodesOf?(partitionId: number): readonly number[];
+  /** Also returns the nodes whose replica is moving away, since one of them may still lead. */
+  holdersOf(partitionId: number): readonly number[];
   /**
    * Returns for how long a silent node's machine has not been heard: 0 while the node is alive, and
    * infinity if its process is gone. Without this function, any node that does not answer is gone.
@@ -109,7 +109,7 @@ export class PartitionRouter {
     const directory = new LeaderDirectory({
       nodeId,
       scheduler,
-      nodesOf: (partitionId) => peers.nodesOf(partitionId),
+      nodesOf: (partitionId) => peers.holdersOf(partitionId),
       replicaOf: options.processor,
     });
     this.#directory = directory;
