@@ -453,7 +453,12 @@ export class LogStore {
       this.#recoverReplica(record.group, record);
       return;
     }
-    if (!this.#logs.has(record.group)) unnamed.push(this.#newLog(record.group));
+    if (!this.#logs.has(record.group)) {
+      // Releases up to 0.6.0 could compact a destroyed replica's log, and repeat that in their
+      // checkpoints. The next replica is named before its first record, so these belong to no log.
+      if (this.#destroyed.has(record.group)) return;
+      unnamed.push(this.#newLog(record.group));
+    }
     const log = this.group(record.group);
     switch (record.kind) {
       case "entries": {
@@ -486,8 +491,8 @@ export class LogStore {
   }
 
   /**
-   * Releases up to 0.6.0 could compact a destroyed replica's log, and repeat that in checkpoints.
-   * The group's next replica is named in the batch that begins its log, so any other is a leftover.
+   * Drops the logs that records of a destroyed replica have begun. That happens in the first batch
+   * of the oldest segment, since the checkpoint that names the replicas comes at its end.
    * @param unnamed the logs that the last batch has begun without a name. This empties it
    */
   #dropLeftovers(unnamed: GroupLog[]): void {

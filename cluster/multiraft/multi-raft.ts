@@ -22,9 +22,8 @@ import { forceSingleMemberGroup } from "./lone-member.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 import { Replica } from "./replica.ts";
 import type { ReplicaHost, ReplicaLimits } from "./replica-host.ts";
-import { snapshotRefusedError } from "./snapshot-exchange.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
-import { SnapshotStaging } from "./snapshot-staging.ts";
+import { SnapshotStaging, snapshotRefusedError } from "./snapshot-staging.ts";
 
 export interface ReplicaNodeLookup {
   nodeOf(group: number, replicaId: number): number | undefined;

@@ -34,7 +34,8 @@ import { evictCachedEntries, evictExcessEntries } from "./release-entries.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { coreStatusOf, type ReplicaStatus } from "./replica-status.ts";
 import type { RunningReplicaParts } from "./running-parts.ts";
-import { SnapshotExchange, snapshotRefusedError } from "./snapshot-exchange.ts";
+import { SnapshotExchange } from "./snapshot-exchange.ts";
+import { snapshotRefusedError } from "./snapshot-staging.ts";
 import { restoreStagedSnapshot, splitSnapshotResponses } from "./snapshot-takeover.ts";
 import type { StateMachine } from "./state-machine.ts";
 

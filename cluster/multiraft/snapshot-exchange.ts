@@ -1,7 +1,6 @@
-import { ClusterError } from "#base/cluster-error";
 import { type ConfState, EMPTY_BYTES, type Message, type RawNode, type Snapshot } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
-import type { SnapshotStaging } from "./snapshot-staging.ts";
+import { type SnapshotStaging, snapshotRefusedError } from "./snapshot-staging.ts";
 import type { SnapshotSource, StateMachine } from "./state-machine.ts";
 
 export interface SnapshotExchangeOptions {
@@ -114,8 +113,8 @@ export class SnapshotExchange {
     if (isBusy) throw snapshotRefusedError(group, "another snapshot is being taken over");
     this.#isReceiving = true;
     try {
-      await staging.stage({ group, index: snapshot.index }, chunks);
-      if (!replica.isStopped) replica.step(message);
+      await staging.stage({ group, index: snapshot.index }, chunks, replica);
+      replica.step(message);
       if (node.pendingSnapshotIndex !== snapshot.index) await staging.removeAll(group);
     } finally {
       this.#isReceiving = false;
@@ -143,13 +142,6 @@ export class SnapshotExchange {
     if (isStopped || appliedIndex >= index) return Promise.resolve();
     return new Promise((resolve) => this.#waiters.push({ index, resolve }));
   }
-}
-
-/** Creates the error that the sender of a refused snapshot receives. */
-export function snapshotRefusedError(group: number, reason: string): ClusterError {
-  return new ClusterError("SNAPSHOT_REFUSED", `A snapshot of group ${group}: ${reason}`, {
-    details: { group },
-  });
 }
 
 function describe(log: GroupLog, index: number): Snapshot | undefined {

@@ -31,6 +31,8 @@ const WRITE_PARTS_MAX = 512;
 export class SnapshotStaging {
   readonly #disk: LogDisk;
   readonly #logger: Logger;
+  /** These groups are receiving an image. A transfer can outlive the replica that it was for. */
+  readonly #receiving = new Set<number>();
 
   constructor(disk: LogDisk, logger: Logger) {
     this.#disk = disk;
@@ -49,10 +51,30 @@ export class SnapshotStaging {
   }
 
   /**
-   * Writes an image, and resolves when it is durable under its final name. Only one call may run
-   * per group. If `chunks` or the disk fail, the partial file is removed and the error is rethrown.
+   * Writes an image, and resolves when it is durable under its final name. If `chunks` or the disk
+   * fail, the partial file is removed and the error is rethrown.
+   * @throws ClusterError `SNAPSHOT_REFUSED` if the group is receiving another image, or if the
+   *   replica has stopped meanwhile. No file stays then
    */
-  async stage(staged: StagedSnapshot, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  async stage(
+    staged: StagedSnapshot,
+    chunks: AsyncIterable<Uint8Array>,
+    replica: { readonly isStopped: boolean },
+  ): Promise<void> {
+    const { group } = staged;
+    if (this.#receiving.has(group)) throw snapshotRefusedError(group, "another one is arriving");
+    this.#receiving.add(group);
+    try {
+      await this.#write(staged, chunks);
+      if (!replica.isStopped) return;
+      await this.#remove(staged);
+      throw snapshotRefusedError(group, "the replica does not run");
+    } finally {
+      this.#receiving.delete(group);
+    }
+  }
+
+  async #write(staged: StagedSnapshot, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const partial = nameOf(staged, PARTIAL_SUFFIX);
     const file = this.#disk.open(partial);
     try {
@@ -100,12 +122,15 @@ export class SnapshotStaging {
    */
   async removeAll(group: number, kept?: number): Promise<void> {
     for (const staged of this.#staged()) {
-      if (staged.group !== group || staged.index === kept) continue;
-      const name = nameOf(staged, COMPLETE_SUFFIX);
-      await settled((done) => this.#disk.remove(name, done)).catch((error: unknown) => {
-        this.#logger.warn("Could not remove an old snapshot", { name, error });
-      });
+      if (staged.group === group && staged.index !== kept) await this.#remove(staged);
     }
+  }
+
+  #remove(staged: StagedSnapshot): Promise<void> {
+    const name = nameOf(staged, COMPLETE_SUFFIX);
+    return settled((done) => this.#disk.remove(name, done)).catch((error: unknown) => {
+      this.#logger.warn("Could not remove an old snapshot", { name, error });
+    });
   }
 
   #staged(): StagedSnapshot[] {
@@ -116,6 +141,13 @@ export class SnapshotStaging {
     }
     return found;
   }
+}
+
+/** Creates the error that the sender of a refused snapshot receives. */
+export function snapshotRefusedError(group: number, reason: string): ClusterError {
+  return new ClusterError("SNAPSHOT_REFUSED", `A snapshot of group ${group}: ${reason}`, {
+    details: { group },
+  });
 }
 
 /**

@@ -7,7 +7,7 @@ import { createMessage, EMPTY_BYTES } from "#raft";
 import type { IncomingSnapshot, NodeTransport } from "#transport";
 import type { MultiRaft } from "../multiraft/multi-raft.ts";
 import type { Replica } from "../multiraft/replica.ts";
-import { snapshotRefusedError } from "../multiraft/snapshot-exchange.ts";
+import { snapshotRefusedError } from "../multiraft/snapshot-staging.ts";
 
 export interface ImageExchangeOptions {
   readonly multiRaft: MultiRaft;
@@ -141,7 +141,7 @@ export class ImageExchange {
     }
     waiting.isReceiving = true;
     try {
-      await multiRaft.staging.stage({ group, index: snapshot.index }, chunks);
+      await multiRaft.staging.stage({ group, index: snapshot.index }, chunks, replica);
       if (replica.isStopped) throw snapshotRefusedError(group, "the replica does not run");
       await multiRaft.continueBehind(replica, snapshot);
       waiting.hasImage = true;

@@ -259,33 +259,38 @@ describe("a destroyed replica", () => {
     expect([node.store.segmentCount, node.store.groups()]).toEqual([1, [GROUP + 1]]);
   });
 
-  test("leaves no log behind if an earlier release has compacted it late", async () => {
-    const node = new Store(1);
-    await node.open();
-    node.store.createGroup(GROUP, CONF_STATE, 3);
-    await node.append(1, 10);
-    // That release wrote the marker behind the record that destroys the replica.
-    const { addReplica } = LogBatch.prototype;
-    vi.spyOn(LogBatch.prototype, "addReplica").mockImplementationOnce(function (
-      this: LogBatch<unknown>,
-      ...record
-    ) {
-      addReplica.apply(this, record);
-      this.addCompaction(GROUP, { index: 8, term: 1 });
-    });
-    await node.durable(node.store.destroyReplica(GROUP, 3));
-    vi.restoreAllMocks();
-    node.crash();
-    await node.open();
-    expect(node.store.groups()).toEqual([]);
+  test.each(["a later", "the same"])(
+    "gives a late marker of 0.6.0 to no successor in %s batch",
+    async (batch) => {
+      const node = new Store(1);
+      await node.open();
+      node.store.createGroup(GROUP, CONF_STATE, 3);
+      await node.append(1, 10);
+      // That release wrote the marker behind the record that destroys the replica.
+      const { addReplica } = LogBatch.prototype;
+      vi.spyOn(LogBatch.prototype, "addReplica").mockImplementationOnce(function (
+        this: LogBatch<unknown>,
+        ...record
+      ) {
+        addReplica.apply(this, record);
+        this.addCompaction(GROUP, { index: 8, term: 1 });
+      });
+      const sequence = node.store.destroyReplica(GROUP, 3);
+      vi.restoreAllMocks();
+      if (batch === "a later") {
+        await node.durable(sequence);
+        node.crash();
+        expect((await node.open()).groups()).toEqual([]);
+      }
 
-    node.store.createGroup(GROUP, EMPTY_CONF_STATE, 7);
-    await node.append(1, 3);
-    node.crash();
-    await node.open();
-    const log = node.store.group(GROUP);
-    expect([log.replicaId, log.firstIndex(), log.lastIndex()]).toEqual([7, 1, 3]);
-  });
+      node.store.createGroup(GROUP, EMPTY_CONF_STATE, 7);
+      await node.append(1, 3);
+      node.crash();
+      await node.open();
+      const log = node.store.group(GROUP);
+      expect([log.replicaId, log.firstIndex(), log.lastIndex()]).toEqual([7, 1, 3]);
+    },
+  );
 
   test("is there as it was when its end was not durable", async () => {
     const node = new Store(1);
@@ -321,7 +326,9 @@ describe("a staged snapshot", () => {
   test("that cannot be removed harms nobody, and goes later", async () => {
     const node = new Store(1);
     const staging = new SnapshotStaging(node.disk.mount(node.process), silentLogger);
-    await node.world.settle(staging.stage({ group: GROUP, index: 9 }, parts()));
+    await node.world.settle(
+      staging.stage({ group: GROUP, index: 9 }, parts(), { isStopped: false }),
+    );
     node.disk.faults.failRemovals = 1;
 
     await node.world.settle(staging.removeAll(GROUP));
@@ -329,6 +336,25 @@ describe("a staged snapshot", () => {
     await node.world.settle(staging.removeAll(GROUP));
 
     expect([left, node.disk.list().length]).toEqual([1, 0]);
+  });
+
+  test("of a replica that has stopped holds up its successor's, and then leaves nothing", async () => {
+    const { disk, process, world } = new Store(1);
+    const staging = new SnapshotStaging(disk.mount(process), silentLogger);
+    const [old, next] = [{ isStopped: false }, { isStopped: false }];
+    const stage = (group: number, replica: typeof old) =>
+      staging.stage({ group, index: 9 }, parts(), replica).catch(({ message }) => message);
+
+    const outcomes = Promise.all([stage(GROUP, old), stage(GROUP, next), stage(GROUP + 1, next)]);
+    old.isStopped = true;
+
+    expect(await world.settle(outcomes)).toEqual([
+      "A snapshot of group 5: the replica does not run",
+      "A snapshot of group 5: another one is arriving",
+      undefined,
+    ]);
+    expect(disk.list().map(({ name }) => name)).toEqual(["6-9.snapshot"]);
+    expect(await world.settle(stage(GROUP, next))).toBeUndefined();
   });
 
   async function* parts(): AsyncIterable<Uint8Array> {
@@ -346,7 +372,9 @@ describe("a staged snapshot", () => {
   test("is read back as it was, also after a crash", async () => {
     const node = new Store(1);
     const before = new SnapshotStaging(node.disk.mount(node.process), silentLogger);
-    await node.world.settle(before.stage({ group: GROUP, index: 9 }, parts()));
+    await node.world.settle(
+      before.stage({ group: GROUP, index: 9 }, parts(), { isStopped: false }),
+    );
     node.crash();
     const staging = new SnapshotStaging(node.disk.mount(node.world.process()), silentLogger);
     staging.discardUnfinished();
@@ -361,7 +389,9 @@ describe("a staged snapshot", () => {
     for (let seed = 1; seed <= 40; seed++) {
       const node = new Store(seed);
       const staging = new SnapshotStaging(node.disk.mount(node.process), silentLogger);
-      staging.stage({ group: GROUP, index: 9 }, parts()).catch(() => undefined);
+      staging
+        .stage({ group: GROUP, index: 9 }, parts(), { isStopped: false })
+        .catch(() => undefined);
       await node.world.runFor(node.world.random.nextBelow(1200) / 1000);
       node.crash();
       const after = new SnapshotStaging(node.disk.mount(node.world.process()), silentLogger);
@@ -375,7 +405,9 @@ describe("a staged snapshot", () => {
     for (let seed = 1; seed <= 40; seed++) {
       const node = new Store(seed);
       const staging = new SnapshotStaging(node.disk.mount(node.process), silentLogger);
-      await node.world.settle(staging.stage({ group: GROUP, index: 9 }, parts()));
+      await node.world.settle(
+        staging.stage({ group: GROUP, index: 9 }, parts(), { isStopped: false }),
+      );
       expect(node.disk.flipBit()).toBe(true);
       await expect(read(staging, 9)).rejects.toMatchObject({ code: "LOG_CORRUPTED" });
     }

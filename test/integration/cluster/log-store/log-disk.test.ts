@@ -16,7 +16,8 @@ test("images of many groups are removed at once, without being in each other's w
   const staging = new SnapshotStaging(createLogDisk(directory), silentLogger);
   const groups = Array.from({ length: 20 }, (_, group) => group);
   for (let round = 0; round < 10; round++) {
-    for (const group of groups) await staging.stage({ group, index: 1 }, image());
+    for (const group of groups)
+      await staging.stage({ group, index: 1 }, image(), { isStopped: false });
 
     await Promise.all(
       groups.map(async (group) => {
