@@ -99,7 +99,7 @@ describe("a replica that waits for an image", () => {
 
     expect(await world.settle(fetched, 100)).toBe(true);
     expect([asked(), images.isWaiting(2)]).toEqual([[2, 2], false]);
-    expect(multiRaft.staging.stage.mock.calls).toEqual([[{ group: 2, index: 5 }, "rows"]]);
+    expect(multiRaft.staging.stage.mock.calls).toEqual([[{ group: 2, index: 5 }, "rows", replica]]);
     expect(multiRaft.continueBehind.mock.calls).toEqual([[replica, { index: 5 }]]);
   });
 
