@@ -43,6 +43,7 @@ export class IndexedCluster {
   readonly cluster: FakeCluster;
   readonly #folder = mkdtempSync(join(tmpdir(), "mirror-"));
   readonly #opened: Introspection[] = [];
+  readonly #sent = new Set<InvocationId>();
 
   private constructor(cluster: FakeCluster) {
     this.cluster = cluster;
@@ -98,8 +99,10 @@ export class IndexedCluster {
       kind: "append-invocation",
       request: content,
       mode: "send",
-      fresh: true,
+      // The partition would take a second fresh request with this id for a retry of the first.
+      fresh: !this.#sent.has(id),
     } as const;
+    this.#sent.add(id);
     await this.cluster.node(1).host.request(id, asked);
   }
 
