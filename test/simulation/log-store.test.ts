@@ -4,6 +4,7 @@ import { describe, expect, test, vi } from "vitest";
 
 import { EMPTY_CONF_STATE, type Entry } from "#raft";
 import { readBatch } from "../../cluster/log-store/batch-reader.ts";
+import type { GroupLog } from "../../cluster/log-store/group-log.ts";
 import { LogBatch } from "../../cluster/log-store/log-batch.ts";
 import { LogStore } from "../../cluster/log-store/log-store.ts";
 import { SEGMENT_HEADER_BYTES } from "../../cluster/log-store/record-format.ts";
@@ -239,7 +240,7 @@ describe("a destroyed replica", () => {
     const other = node.store.group(GROUP + 1);
     const { addCompaction } = LogBatch.prototype;
     vi.spyOn(LogBatch.prototype, "addCompaction").mockImplementationOnce(function (
-      this: LogBatch<unknown>,
+      this: LogBatch<GroupLog>,
       ...record
     ) {
       addCompaction.apply(this, record);
@@ -269,7 +270,7 @@ describe("a destroyed replica", () => {
       // That release wrote the marker behind the record that destroys the replica.
       const { addReplica } = LogBatch.prototype;
       vi.spyOn(LogBatch.prototype, "addReplica").mockImplementationOnce(function (
-        this: LogBatch<unknown>,
+        this: LogBatch<GroupLog>,
         ...record
       ) {
         addReplica.apply(this, record);
