@@ -1,6 +1,7 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { delayAlignedToSecondMs } from "#base/next-second";
+import type { ConfState } from "#raft";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import {
@@ -49,7 +50,8 @@ export interface RaftGroupControllerOptions {
 /** The last step taken for a group, kept so that the step is not repeated while it takes effect. */
 interface GroupProgress {
   readonly term: number;
-  readonly settledVersion: string | undefined;
+  /** These members met the target of this version. */
+  readonly settled: { readonly version: string; readonly confState: ConfState } | undefined;
   readonly requested: { readonly members: string; readonly atMs: number } | undefined;
 }
 
@@ -116,7 +118,7 @@ export class RaftGroupController {
     const { group, term } = replica;
     const known = this.#progress.get(group);
     const progress = known?.term === term ? known : undefined;
-    const settled = progress?.settledVersion;
+    const settled = settledVersionOf(replica, progress);
     // Fast path: the target is usually unchanged, and comparing versions is cheaper than reading
     // the group's status.
     if (settled !== undefined && settled === this.#options.versionOf(group)) return false;
@@ -127,7 +129,8 @@ export class RaftGroupController {
     const view = this.#view(replica, status);
     const step = nextMembershipStep(target.voters, view, target.learners);
     if (step.kind === "none") {
-      this.#progress.set(group, { term, settledVersion: target.version, requested: undefined });
+      const met = { version: target.version, confState: status.confState };
+      this.#progress.set(group, { term, settled: met, requested: undefined });
       return false;
     }
     if (step.kind === "wait") return true;
@@ -137,7 +140,7 @@ export class RaftGroupController {
     const requested = progress?.requested;
     if (requested?.members === members && nowMs - requested.atMs < REPEAT_MS) return true;
     const next = { members, atMs: nowMs };
-    this.#progress.set(group, { term, settledVersion: undefined, requested: next });
+    this.#progress.set(group, { term, settled: undefined, requested: next });
     if (step.kind === "transfer") {
       void this.#transfer(replica, step.replicaId);
       return true;
@@ -208,6 +211,19 @@ export class RaftGroupController {
       }),
     };
   }
+}
+
+/**
+ * Returns the version of the target that a group has met, unless its members have changed since. A
+ * change that was proposed for an earlier target can take effect after that target is taken back.
+ */
+function settledVersionOf(
+  replica: Replica,
+  progress: GroupProgress | undefined,
+): string | undefined {
+  if (progress?.settled === undefined) return undefined;
+  const { version, confState } = progress.settled;
+  return confState === replica.log.confStateAt(replica.appliedIndex) ? version : undefined;
 }
 
 /** Returns the present voter that stays beside the leader, if the target has only two voters. */
