@@ -56,7 +56,7 @@ async function start() {
         resolve();
       };
     };
-    return { stream, request, parts, received, freeze };
+    return { stream, request, parts, received, freeze, whenSendable };
   };
   return { dial, settle, client };
 }
@@ -91,7 +91,10 @@ test.each([
   held.request.write(body.subarray(-3));
   other.request.write(bodyOf(100_000));
   await expect.poll(() => other.received().length).toBe(100_000);
-  expect(held.parts()).toEqual([]);
+  held.whenSendable.mockClear();
+  await settle();
+  // A held stream waits for its guard, and does not try again with each write.
+  expect([held.parts(), held.whenSendable.mock.calls]).toEqual([[], []]);
   thaw(fate === "is deposed");
 
   if (fate === "leads") await expect.poll(() => held.received().equals(body)).toBe(true);
