@@ -222,6 +222,8 @@ const FIRST_FORMATS = {
   "packed-keys": 8,
   /** Calls of a tool with `once` share a key if they differ only in members beyond its schema. */
   "extended-tool-keys": 8,
+  /** A lost attempt pays for the permits that it had, even if its steps are not in the journal. */
+  "lost-step-charges": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

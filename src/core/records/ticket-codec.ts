@@ -70,6 +70,7 @@ export const attemptFailureReportCodec = message<AttemptFailureReport>({
   delayMs: optional(4, uint),
   concerns: optional(5, string),
   spared: optionalList(6, string),
+  mayLackSteps: optional(7, bool),
 });
 
 export const backOffErrorCodec = message<BackOffError>({

@@ -207,6 +207,11 @@ export interface AttemptFailureReport extends Omit<BackOffError, "word"> {
   readonly freesSlots: boolean;
   /** The attempt did not reach its deployment. */
   readonly neverStarted: boolean;
+  /**
+   * The attempt has ended without a word from its handler, so the journal may lack a step that has
+   * started. Needs format 8.
+   */
+  readonly mayLackSteps?: boolean | undefined;
   /** Set if the failure is a `BackOffError`. */
   readonly word?: string | undefined;
 }

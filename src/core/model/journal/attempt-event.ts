@@ -88,7 +88,12 @@ export type AttemptEvent =
    * A retry is due, and the invoker requests permission for it from the invocation's flow-control
    * limits.
    */
-  | { readonly kind: "ask-limits"; readonly number: number }
+  | {
+      readonly kind: "ask-limits";
+      readonly number: number;
+      /** Turns on the format feature `lost-step-charges`. */
+      readonly chargesLostSteps?: boolean | undefined;
+    }
   | {
       readonly kind: "pause";
       readonly cause: AttemptFailure | undefined;

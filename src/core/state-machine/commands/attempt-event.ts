@@ -159,7 +159,7 @@ function applyEvent(
       return "goes-on";
     case "ask-limits":
       // A forwarded failure has overtaken this request. A call in the table holds no slot.
-      if (progress.retry?.isQueued !== true) applyRetryLimitRequest(turn, progress, event.number);
+      if (progress.retry?.isQueued !== true) applyRetryLimitRequest(turn, progress, event);
       return "goes-on";
     case "suspend":
       suspend(turn, progress, event);

@@ -46,7 +46,7 @@ function believedReportOf(
   { id, pin }: Pick<InvokedStatus, "pin"> & { readonly id: InvocationId },
   report: AttemptFailureReport,
 ): AttemptFailureReport {
-  const { concerns, freesSlots, neverStarted } = report;
+  const { concerns, freesSlots, neverStarted, mayLackSteps } = report;
   if (concerns === undefined || concerns === CONCERNS.handler || concerns === CONCERNS.none) {
     return report;
   }
@@ -54,7 +54,7 @@ function believedReportOf(
     concerns === CONCERNS.steps
       ? pin?.libraryOrder !== undefined
       : state.limits.claims.get(id)?.permits.some(({ name }) => name === concerns);
-  return isKnown ? report : { freesSlots, neverStarted };
+  return isKnown ? report : { freesSlots, neverStarted, mayLackSteps };
 }
 
 /** Applies what a failed attempt says about its limits, and returns the part that is believed. */
@@ -86,7 +86,11 @@ function applyFailureToLimits(
  * Requests tickets for a retry. The invoker waits for the grant before it retries after a failure
  * or a change of leader.
  */
-export function applyRetryLimitRequest(turn: Turn, running: Running, askNumber: number): void {
+export function applyRetryLimitRequest(
+  turn: Turn,
+  running: Running,
+  { number: askNumber, chargesLostSteps }: Extract<AttemptEvent, { readonly kind: "ask-limits" }>,
+): void {
   const hadClaims = running.status.metadata.hasClaims === true;
   ensureClaims(turn, running);
   const { id } = running;
@@ -98,15 +102,15 @@ export function applyRetryLimitRequest(turn: Turn, running: Running, askNumber: 
   if (awaited !== undefined) return;
   // If no failure was recorded for the last attempt, a change of leader must have ended it. Mark it
   // as interrupted.
-  if (hadClaims && !owesStart && hasWaitsFeature(turn.state)) {
-    changeClaims(turn, id, { isInterrupted: true });
-  }
+  const isInterrupted = hadClaims && !owesStart && hasWaitsFeature(turn.state);
+  if (isInterrupted) changeClaims(turn, id, { isInterrupted });
   // Free the call's concurrency slots if its retry needs a rate or budget, since a budget could
   // make it wait until tomorrow.
   const needsUnits = tickets.some(({ ticket }) =>
     limitLevelsWithRules(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );
-  const note = { freesSlots: needsUnits || holdsSlots, neverStarted: false };
+  const mayLackSteps = isInterrupted && chargesLostSteps;
+  const note = { freesSlots: needsUnits || holdsSlots, neverStarted: false, mayLackSteps };
   // Permits stay here: if the retry has to wait for units, its lease frees them.
   applyFailureToLimits(turn, running, note, "none");
   if (!collectTickets(turn, { id, metadata, isFirst: false, isRetry: true })) return;

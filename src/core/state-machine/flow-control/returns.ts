@@ -250,8 +250,11 @@ export function returnTicketsOnFailure(
       ? permit !== undefined && ofSteps.has(permit)
       : word !== undefined &&
         (concerns === undefined || permit === undefined || [concerns, ...spared].includes(permit));
+  // A handler starts a step before the journal has it, but not before it has the step's permit.
+  const isIdle = ({ isUnused, completionId }: Permit) =>
+    isUnused && (!note.mayLackSteps || completionId !== undefined);
   const isUnbilled = (each: Reservation): boolean =>
-    isRefused(each) || permits.some(({ name, isUnused }) => isUnused && name === each.permit);
+    isRefused(each) || permits.some((permit) => permit.name === each.permit && isIdle(permit));
   const hasStarted = !neverStarted && !owesStart && awaited === undefined;
   if (neverStarted && hasWaitsFeature(turn.state)) refundAssumedStarts(turn, id);
   giveBack(turn, id, {

@@ -49,9 +49,10 @@ export function concludeFailedAttempt(
   active.noteFailure(retry);
   observeAttemptEnd(options, active, "failed", { next, losses, isCutOff: failed.isCutOff });
   const { rejection, isFree = false } = facts.verdict;
-  const report = { neverStarted: failed.neverStarted, ...rejection };
+  const { neverStarted, mayLackSteps } = failed;
+  const report = { neverStarted, ...(mayLackSteps && { mayLackSteps }), ...rejection };
   if (next !== "retry") {
-    const isUnbilled = failed.neverStarted || rejection !== undefined;
+    const isUnbilled = neverStarted || rejection !== undefined;
     if (isUnbilled && active.limits?.isMetered) events.push(limitRefundEvent(cause, report));
     events.push(retriesExhaustedEvent(next, cause));
     return "over";

@@ -40,6 +40,8 @@ export interface FailedAttempt {
   readonly hasProgress?: boolean;
   /** True if a step ran, and the SDK has not said how it ended. */
   readonly hasLostStep?: boolean;
+  /** True if the handler may have started a step whose announcement has not arrived. */
+  readonly mayLackSteps?: boolean;
   readonly hasMissedPing?: boolean;
   /** True if a retry would repeat the work, and fail in the same way. */
   readonly isLast?: boolean;
@@ -68,6 +70,7 @@ export function examineFailure(
     durationMs,
     hasProgress,
     hasLostStep: isSilent && hasRun && stream.isInStep,
+    mayLackSteps: !neverStarted && (isSilent || cause === ENDED_EARLY),
     hasMissedPing: errorCode === "KEEP_ALIVE_TIMEOUT",
     // The calls of plain SDKs are retried, as with Restate.
     isLast: cause.documentedCode === TOO_LARGE && stream.usesLibrary,

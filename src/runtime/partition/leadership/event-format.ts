@@ -15,9 +15,10 @@ export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {
-  const counted = formatAllows(format, "own-failures")
-    ? reported
-    : reported.map(withoutOwnFailures);
+  const charged = formatAllows(format, "lost-step-charges")
+    ? withLostStepCharges(reported)
+    : reported.map(withoutLostSteps);
+  const counted = formatAllows(format, "own-failures") ? charged : charged.map(withoutOwnFailures);
   const retried = formatAllows(format, "stored-retries") ? counted : counted.map(withoutRetry);
   const traced = formatAllows(format, "trace-contexts") ? retried : retried.map(withoutTrace);
   const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);
@@ -27,6 +28,18 @@ export function adaptEventsToFormat(
   if (last.kind === "fail-attempt") return events.with(-1, { isOwnEvent: true, ...last });
   if (last.kind === "end") return events.with(-1, END);
   return last.kind === "fail" ? events.with(-1, { ...last, notesCancel: true }) : events;
+}
+
+/** A request to the limits is the only event of its report. */
+function withLostStepCharges(events: readonly AttemptEvent[]): readonly AttemptEvent[] {
+  const first = events[0];
+  if (first?.kind !== "ask-limits") return events;
+  return events.with(0, { ...first, chargesLostSteps: true });
+}
+
+function withoutLostSteps(event: AttemptEvent): AttemptEvent {
+  if (event.kind !== "fail-attempt" || event.limits?.mayLackSteps === undefined) return event;
+  return { ...event, limits: { ...event.limits, mayLackSteps: undefined } };
 }
 
 function withoutRetry(event: AttemptEvent): AttemptEvent {

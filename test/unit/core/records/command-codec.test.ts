@@ -113,6 +113,7 @@ const rejection = optional(fc.record({ word: text, ...unbilled }));
 const failureNote = fc.record({
   freesSlots: fc.boolean(),
   neverStarted: fc.boolean(),
+  mayLackSteps: optional(fc.boolean()),
   word: optional(text),
   ...unbilled,
 });
@@ -129,7 +130,7 @@ const attemptEvent = union<AttemptEvent>({
   end: {},
   "fail-attempt": { cause, limits: optional(failureNote) },
   started: { upTo: uint },
-  "ask-limits": { number: uint },
+  "ask-limits": { number: uint, chargesLostSteps: optional(fc.boolean()) },
   pause: { cause: optional(cause), isAskedFor: optional(fc.boolean()) },
   fail: { failure },
 });

@@ -95,6 +95,17 @@ test("a failure refunds a permit under which no step was announced", () => {
 });
 
 test.each([
+  ["has", undefined, []],
+  ["still waits for", 3, [2]],
+])("a lost attempt that %s an unused permit (%s) refunds %j", (_, completionId, numbers) => {
+  const permits = [permit("step", { isUnused: true, completionId })];
+
+  const call = fail({ mayLackSteps: true }, { claims: { permits } });
+
+  expect(numbersOf(call, (it) => it.settlements.length > 0)).toEqual(numbers);
+});
+
+test.each([
   ["none", [5, 6]],
   ["of-steps", [2, 5, 6]],
   ["after-refusal", [2, 3, 5, 6]],

@@ -181,3 +181,20 @@ test("a handler that ignores a refused permit tells its caller nothing of a shar
   expect(reply).toMatchObject({ result: { failure: { code: 429 } } });
   expect(JSON.stringify(reply)).not.toContain("left");
 });
+
+test.each([
+  ["its handler's error", [failed(), ASK], 10],
+  ["a lost worker", [failed({ mayLackSteps: true }), ASK], 20],
+  ["a lost worker and a strange permit", [failed({ mayLackSteps: true, concerns: "x" }), ASK], 20],
+  ["a lost leader", [{ ...ASK, chargesLostSteps: true }], 20],
+  ["a lost leader in format 7", [ASK], 10],
+  ["its handler's error and a lost leader", [failed(), { ...ASK, chargesLostSteps: true }], 10],
+])("a permit without a step in the journal, and the retry after %s", async (_, events, cost) => {
+  const world = await open(BUDGET);
+  await world.call("a", undefined);
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
+
+  for (const event of events) await world.attempt("a", event);
+
+  expect(await spent(world)).toBe(cost);
+});

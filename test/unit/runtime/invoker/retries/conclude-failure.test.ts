@@ -30,7 +30,7 @@ const FAILURES = {
   mismatch: { ...ERROR, idle: "mismatch" },
   unstarted: { ...ERROR, neverStarted: true },
   delayed: { ...ERROR, origin: "path", retryDelayMs: 3_000 },
-  lost: { ...BROKEN, cut: "after-response" },
+  lost: { ...BROKEN, cut: "after-response", mayLackSteps: true },
   refused: { ...BROKEN, origin: "connect", neverStarted: true },
 } satisfies Record<string, FailedAttempt>;
 const LIMITED = {
@@ -101,6 +101,11 @@ table("a long or crowded back-off waits in the store, and frees the slots of its
     { next: "held", hasUnstoredRetry: true, report: { freesSlots: true } },
   ],
   ["error", LIMITED, { next: "held", budgetUsed: 2, report: { freesSlots: true } }],
+]);
+
+table("the limits hear whether the journal may lack a step", [
+  ["lost", LIMITED, { report: { mayLackSteps: true } }],
+  ["delayed", LIMITED, { report: { freesSlots: true, neverStarted: false } }],
 ]);
 
 table("the last attempt is refunded if it was metered and not billed", [

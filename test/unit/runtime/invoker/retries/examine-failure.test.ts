@@ -1,6 +1,6 @@
 // By default, a step loses its connection.
 import { expect, test } from "vitest";
-import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
+import { attemptFailureOf, ENDED_EARLY } from "#runtime/invoker/attempt/failure-cause";
 import { examineFailure } from "#runtime/invoker/retries/examine-failure";
 import { stub } from "../../../stub.ts";
 
@@ -29,6 +29,21 @@ table("a step is lost if it ran and the SDK said nothing", [
   [{ neverStarted: true }, { hasLostStep: false }],
   [{ gatewayStatus: 502 }, { hasLostStep: false }],
 ]);
+
+table("the journal may lack a step unless the SDK has reported the failure", [
+  [{ isInStep: false }, { mayLackSteps: true }],
+  [{ hasHead: false, isInStep: false }, { mayLackSteps: true }],
+  [{ gatewayStatus: 502 }, { mayLackSteps: true }],
+  [UNSENT, { mayLackSteps: false }],
+  [{ ...ERROR, relatedCommandType: "Run" }, { mayLackSteps: false }],
+  [{ documentedCode: "RT0016" }, { mayLackSteps: false }],
+]);
+
+test("the journal may lack a step if the response just ends", () => {
+  const failed = examineFailure(stub({ hasHead: true }), stub({ cause: ENDED_EARLY }), 5_000);
+
+  expect(failed.mayLackSteps).toBe(true);
+});
 
 table("no step has run before a mismatch, or before an early error outside steps", [
   [{ documentedCode: "RT0016" }, { idle: "mismatch", hasLostStep: false }],

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { AttemptEvent } from "#core/model/index";
+import { ASK } from "#fixtures/limit-events";
 import { PIN, queuedFailure } from "#fixtures/partition-commands";
 import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import { stub } from "../../../stub.ts";
@@ -23,4 +24,18 @@ test.each([
   const eventOf = (it: object) => stub<AttemptEvent>({ kind: "command", command: { call: it } });
 
   expect(adaptEventsToFormat([eventOf({ traceParent: "t" })], format)).toEqual([eventOf(call)]);
+});
+
+test.each([
+  [7, undefined],
+  [8, true],
+])("format %i charges for the steps that an attempt may have lost: %s", (format, isSet) => {
+  const limits = { freesSlots: false, neverStarted: false, mayLackSteps: true };
+  const failure = stub<AttemptEvent>({ kind: "fail-attempt", limits });
+
+  expect(adaptEventsToFormat([ASK], format)).toEqual([{ ...ASK, chargesLostSteps: isSet }]);
+  expect(adaptEventsToFormat([PIN, failure], format)).toEqual([
+    PIN,
+    { ...failure, isOwnEvent: true, limits: { ...limits, mayLackSteps: isSet } },
+  ]);
 });
