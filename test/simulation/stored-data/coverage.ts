@@ -190,7 +190,37 @@ const METADATA_FIELDS = [
   "seat",
   "streams",
   "isExpiry",
+  "hasRefusedBackend",
+  "supersededBy",
 ] as const;
+const MESSAGE_FIELDS = {
+  signal: ["rerunTag", "tenant"],
+  kill: ["tenant", "callerId"],
+  attach: ["tenant"],
+};
+/** These optional fields must have a value in some record, or in a row at the end. */
+const OPTIONAL_FIELDS = {
+  command: {
+    "append-signal": ["rerunTag"],
+    "kill-invocation": ["failure"],
+    "restart-invocation": ["once"],
+    "check-digest": ["slice"],
+  },
+  event: { fail: ["onFailure"] },
+  entry: {
+    "send-signal": ["rerunTag", "tenant"],
+    "attach-invocation": ["tenant"],
+    "get-invocation-output": ["tenant"],
+  },
+  delivered: MESSAGE_FIELDS,
+  outbox: MESSAGE_FIELDS,
+  row: {
+    journal: ["sleeps", "sleepPageCount"],
+    retry: ["ownFailures"],
+    digestSlice: ["equalAtMs", "difference"],
+    timers: ["sweptToMs"],
+  },
+};
 /** What only tenants lead to. */
 const OF_TENANTS = ["field promisesOf", "field lacksScope", "refusal scope-required"];
 /** Results that never leave an invocation. */
@@ -208,9 +238,13 @@ export async function findMissing(partition: TestPartition): Promise<string[]> {
       if (effect.kind === "reply" && effect.reply.kind === "schedule-refused") {
         see("refusal", effect.reply.reason);
       }
+      if (effect.kind === "reply" && effect.reply.kind === "refused") {
+        see("refusal", effect.reply.reason.kind);
+      }
     }
   }
   await seeTables(partition, see);
+  await seeRowFields(partition, see);
   for (const name of await findLimitFields(partition)) see("limits", name);
   return requirements().filter((required) => !seen.has(required));
 }
@@ -235,6 +269,12 @@ function requirements(): string[] {
     ...OF_TENANTS,
     ...["journal bytes of started", "journal bytes of completed"],
     ...["field startsWaiting", "field stateKeys", "refusal invalid-call"],
+    "refusal already-restarted",
+    ...Object.entries(OPTIONAL_FIELDS).flatMap(([category, kinds]) =>
+      Object.entries(kinds).flatMap(([kind, names]) =>
+        names.map((name) => `${category} ${kind}.${name}`),
+      ),
+    ),
     ...LIMIT_FIELDS.map((name) => `limits ${name}`),
     ...every("timer", TIMERS),
     ...every("status", STATUSES),
@@ -248,18 +288,29 @@ function requirements(): string[] {
 
 type See = (category: string, name: string) => void;
 
+function seeFields(
+  category: keyof typeof OPTIONAL_FIELDS,
+  kind: string,
+  value: object,
+  see: See,
+): void {
+  for (const [name, field] of Object.entries(value)) {
+    if (field !== undefined) see(category, `${kind}.${name}`);
+  }
+}
+
 function seeCommand(command: Command, see: See): void {
   see("command", command.kind);
+  seeFields("command", command.kind, command, see);
   switch (command.kind) {
     case "attempt-event":
-      for (const event of command.events) {
-        see("event", event.kind);
-        if (event.kind === "command") see("entry", event.command.kind);
-        if (event.kind === "suspend" && event.earlierRaces) see("field", "earlierRaces");
-      }
+      for (const event of command.events) seeEvent(event, see);
       return;
     case "deliver":
-      for (const { message } of command.items) seeMessage(message, see);
+      for (const { message } of command.items) {
+        seeMessage(message, see);
+        seeFields("delivered", message.kind, message, see);
+      }
       return;
     case "write-streams":
       for (const { write } of command.writes) see("stream write", write.kind);
@@ -287,10 +338,31 @@ function seeCommand(command: Command, see: See): void {
   }
 }
 
+function seeEvent(event: AttemptEvent, see: See): void {
+  see("event", event.kind);
+  seeFields("event", event.kind, event, see);
+  if (event.kind === "suspend" && event.earlierRaces) see("field", "earlierRaces");
+  if (event.kind !== "command") return;
+  see("entry", event.command.kind);
+  seeFields("entry", event.command.kind, event.command, see);
+}
+
 function seeMessage(message: OutboxMessage, see: See): void {
   see("message", message.kind);
   if (message.kind === "call-stream") see("stream call", message.request.action.kind);
   if (message.kind === "complete") see("result", message.result.kind);
+}
+
+async function seeRowFields(partition: TestPartition, see: See): Promise<void> {
+  const tables = await partition.tables();
+  for await (const { message } of tables.outbox()) seeFields("outbox", message.kind, message, see);
+  for await (const [, status] of tables.invocations()) {
+    if ("journal" in status) seeFields("row", "journal", status.journal, see);
+    if ("retry" in status) seeFields("row", "retry", status.retry ?? {}, see);
+  }
+  seeFields("row", "digestSlice", partition.store.digestSlice ?? {}, see);
+  const sweptToMs = await partition.read(({ timers }) => timers.sweptToMs());
+  seeFields("row", "timers", { sweptToMs }, see);
 }
 
 async function seeTables(partition: TestPartition, see: See): Promise<void> {

@@ -3,6 +3,7 @@
  * `coverage.ts` would miss them. Another field in one of these types does not compile here.
  */
 import type {
+  AttemptEvent,
   CallGroup,
   GroupMembership,
   GroupPolicy,
@@ -115,7 +116,7 @@ const NAMES = {
   joining: { handler: true, isRepeat: true, heldAtMs: true } satisfies Every<
     Sparse<GroupJoinRequest>
   >,
-  flow: { refusable: true, user: true },
+  flow: { refusable: true, user: true, tenant: true, scopeLevel: true, isShared: true },
   seat: { isCounted: true, replacedAtMs: true } satisfies Every<Sparse<GroupMembership>>,
   member: {
     call: true,
@@ -123,10 +124,14 @@ const NAMES = {
     sender: true,
     isSequel: true,
     isOfKey: true,
-  } satisfies Every<Exclude<Sparse<GroupMember>, "isRecord" | "isOfTenant">>,
-  // The fields `isOfTenant` and `passing` are of format 8, which has no stored fixture yet.
-  review: { reviewed: true, held: true, neverStarted: true } satisfies Every<
-    Exclude<Sparse<CommandOf<"review-claims">>, "passing">
+    isOfTenant: true,
+  } satisfies Every<Exclude<Sparse<GroupMember>, "isRecord">>,
+  review: { reviewed: true, held: true, neverStarted: true, passing: true } satisfies Every<
+    Sparse<CommandOf<"review-claims">>
+  >,
+  failure: { mayLackSteps: true },
+  ask: { chargesLostSteps: true } satisfies Every<
+    Sparse<Extract<AttemptEvent, { kind: "ask-limits" }>>
   >,
 };
 
@@ -175,14 +180,18 @@ function fieldsOfCommand(command: Command): readonly string[] {
         return message.kind === "queue-ticket" ? fieldsOf("receipt", message) : [];
       });
     case "attempt-event":
-      return command.events.flatMap((event) =>
-        event.kind === "command" && event.command.kind === "permit"
-          ? fieldsOf("acquire", event.command.request)
-          : [],
-      );
+      return command.events.flatMap(fieldsOfEvent);
     default:
       return [];
   }
+}
+
+function fieldsOfEvent(event: AttemptEvent): readonly string[] {
+  if (event.kind === "ask-limits") return fieldsOf("ask", event);
+  if (event.kind === "fail-attempt") return fieldsOf("failure", event.limits ?? {});
+  return event.kind === "command" && event.command.kind === "permit"
+    ? fieldsOf("acquire", event.command.request)
+    : [];
 }
 
 function fieldsOf(group: keyof typeof NAMES, value: object): string[] {

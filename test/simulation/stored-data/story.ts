@@ -7,6 +7,7 @@
 import type { TestPartition } from "#fixtures/partition";
 import { changeFeed } from "./change-feed-story.ts";
 import { events, lineages, pauseEvents } from "./event-story.ts";
+import { fieldsOfFormat8 } from "./format-8-story.ts";
 import { groups } from "./group-story.ts";
 import { limits, tickets } from "./limit-story.ts";
 import * as main from "./main-chapters.ts";
@@ -66,6 +67,7 @@ export async function liveStory(partition: TestPartition): Promise<void> {
     largeValues,
     retries,
     listedSleeps,
+    fieldsOfFormat8,
   ];
   for (const chapter of chapters) {
     await chapter(partition);

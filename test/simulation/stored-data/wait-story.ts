@@ -1,5 +1,5 @@
 /**
- * The last chapter of the story: calls get stuck, the rule `waits` frees them, and new calls wait
+ * In this chapter of the story, calls get stuck, the rule `waits` frees them, and new calls wait
  * in each way that it adds. The partition is also the home of their limits.
  */
 import { assertPresent } from "#base/assert";
