@@ -26,7 +26,6 @@ import {
   queuedFailure,
   remote,
   request,
-  suspend,
   target,
   workflowTarget,
 } from "#fixtures/partition-commands";
@@ -80,8 +79,6 @@ async function passedLevels(calls: LoopedPartition): Promise<void> {
   for (const name of ["passing", "namesake-2"]) {
     assert((await calls.partition.status(local(name))) === "invoked", "the call does not wait");
   }
-  // The partition's invariants count slots by scope, so neither call may hold one in the end.
-  for (const name of ["namesake-1", "namesake-2"]) await calls.attempt(name, PIN, suspend(1));
 }
 
 /** Two attempts are lost before the journal has their step. Each pays, and so does its retry. */
