@@ -101,7 +101,7 @@ function factsOf(
   const { invocationId, lastDeploymentId: id } = active;
   const nowMs = clock.nowMs();
   const retry = active.retryOfAttempt();
-  const judged = { ...failed, message: failed.cause.failure.message };
+  const judged = { ...failed, message: failed.plainMessage ?? failed.cause.failure.message };
   const call = { invocationId, rejectionCount: retry.rejectionCount };
   const isUnsent = failed.neverStarted && failed.cause.documentedCode === UNREACHABLE;
   // Each call of a Lambda function has its own process, and built-in deployments have none.

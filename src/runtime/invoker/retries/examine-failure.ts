@@ -27,6 +27,8 @@ export interface FailedAttempt {
    */
   readonly origin: "node" | "start" | "test" | "connect" | "path" | "handler";
   readonly cause: AttemptFailure;
+  /** The message without Stet's explanation, whose numbers could pass for a status. */
+  readonly plainMessage?: string;
   /** True if the handler cannot have run, so no limit charges for the attempt. */
   readonly neverStarted: boolean;
   /** The retry delay that the handler or a proxy requested. */
@@ -58,10 +60,13 @@ export function examineFailure(
   const idle = hasProgress ? undefined : findIdleness(cause, durationMs);
   const isSilent = cause.documentedCode !== HANDLER_ERROR && idle === undefined;
   const hasRun = stream.hasHead && !neverStarted && stream.gatewayStatus === undefined;
+  // In an outage, proxies and hosts fail each request at once. That must not spend a budget.
+  const isTurnedAway = !stream.hasSuccessStatus && durationMs < REPLAY_MS_MAX;
   const isCutOff = durationMs >= HOST_TIMEOUT_MS_MIN && endsAsByTimeout(stream, cause);
   return {
     origin: originOf(stream, cause),
     cause: isCutOff ? explainCutOff(cause, durationMs) : cause,
+    plainMessage: cause.failure.message,
     isCutOff,
     neverStarted,
     retryDelayMs,
@@ -70,7 +75,7 @@ export function examineFailure(
     durationMs,
     hasProgress,
     hasLostStep: isSilent && hasRun && stream.isInStep,
-    mayLackSteps: !neverStarted && (isSilent || cause === ENDED_EARLY),
+    mayLackSteps: (isSilent || cause === ENDED_EARLY) && !neverStarted && !isTurnedAway,
     hasMissedPing: errorCode === "KEEP_ALIVE_TIMEOUT",
     // The calls of plain SDKs are retried, as with Restate.
     isLast: cause.documentedCode === TOO_LARGE && stream.usesLibrary,
@@ -112,6 +117,7 @@ function explainCutOff(cause: AttemptFailure, durationMs: number): AttemptFailur
 /** An SDK runs no step before the end of its replay, and names a step that has failed. */
 function findIdleness(cause: AttemptFailure, durationMs: number): FailedAttempt["idle"] {
   if (cause.documentedCode === JOURNAL_MISMATCH) return "mismatch";
+  if (cause === ENDED_EARLY) return undefined;
   const isOutsideSteps =
     cause.documentedCode === HANDLER_ERROR && cause.relatedCommandType !== "Run";
   return isOutsideSteps && durationMs < REPLAY_MS_MAX ? "before-steps" : undefined;

@@ -2,12 +2,12 @@
 import { expect, test, vi } from "vitest";
 import type { AttemptEvent } from "#core/model/index";
 import type { ActiveInvocation } from "#runtime/invoker/active-invocation";
-import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
+import { attemptFailureOf, ENDED_EARLY } from "#runtime/invoker/attempt/failure-cause";
 import {
   concludeFailedAttempt,
   lateRetryReportOf,
 } from "#runtime/invoker/retries/conclude-failure";
-import type { FailedAttempt } from "#runtime/invoker/retries/examine-failure";
+import { examineFailure, type FailedAttempt } from "#runtime/invoker/retries/examine-failure";
 import { stub } from "../../../stub.ts";
 import { activeWith, fakeTime, GRANT, type Some } from "../parts.ts";
 
@@ -31,6 +31,7 @@ const FAILURES = {
   unstarted: { ...ERROR, neverStarted: true },
   delayed: { ...ERROR, origin: "path", retryDelayMs: 3_000 },
   lost: { ...BROKEN, cut: "after-response", mayLackSteps: true },
+  "cut off after 429 s": examineFailure(stub({}), stub({ cause: ENDED_EARLY }), 429_000),
   refused: { ...BROKEN, origin: "connect", neverStarted: true },
 } satisfies Record<string, FailedAttempt>;
 const LIMITED = {
@@ -103,9 +104,9 @@ table("a long or crowded back-off waits in the store, and frees the slots of its
   ["error", LIMITED, { next: "held", budgetUsed: 2, report: { freesSlots: true } }],
 ]);
 
-table("the limits hear whether the journal may lack a step", [
+table("an attempt without a word from its handler counts, and may have started a step", [
   ["lost", LIMITED, { report: { mayLackSteps: true } }],
-  ["delayed", LIMITED, { report: { freesSlots: true, neverStarted: false } }],
+  ["cut off after 429 s", LIMITED, { budgetUsed: 3 }],
 ]);
 
 table("the last attempt is refunded if it was metered and not billed", [

@@ -31,18 +31,20 @@ table("a step is lost if it ran and the SDK said nothing", [
 ]);
 
 table("the journal may lack a step unless the SDK has reported the failure", [
-  [{ isInStep: false }, { mayLackSteps: true }],
-  [{ hasHead: false, isInStep: false }, { mayLackSteps: true }],
-  [{ gatewayStatus: 502 }, { mayLackSteps: true }],
-  [UNSENT, { mayLackSteps: false }],
-  [{ ...ERROR, relatedCommandType: "Run" }, { mayLackSteps: false }],
-  [{ documentedCode: "RT0016" }, { mayLackSteps: false }],
+  [{ hasSuccessStatus: true, isInStep: false }, { mayLackSteps: true }],
+  [{ hasHead: false, durationMs: 2_000 }, { mayLackSteps: true }],
+  [{ gatewayStatus: 502, durationMs: 2_000 }, { mayLackSteps: true }],
+  [{ hasHead: false }, { mayLackSteps: false }],
+  [{ gatewayStatus: 503 }, { mayLackSteps: false }],
+  [{ ...UNSENT, durationMs: 2_000 }, { mayLackSteps: false }],
+  [{ ...ERROR, hasSuccessStatus: true, hasProgress: true }, { mayLackSteps: false }],
+  [{ documentedCode: "RT0016", hasSuccessStatus: true }, { mayLackSteps: false }],
 ]);
 
 test("the journal may lack a step if the response just ends", () => {
-  const failed = examineFailure(stub({ hasHead: true }), stub({ cause: ENDED_EARLY }), 5_000);
+  const failed = examineFailure(stub({ hasSuccessStatus: true }), stub({ cause: ENDED_EARLY }), 5);
 
-  expect(failed.mayLackSteps).toBe(true);
+  expect(failed).toMatchObject({ mayLackSteps: true, idle: undefined });
 });
 
 table("no step has run before a mismatch, or before an early error outside steps", [
