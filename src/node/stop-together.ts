@@ -128,7 +128,10 @@ export class StopCoordinator {
 
   async #findDependentPeers(phases: readonly StopPhase[]): Promise<number[]> {
     await this.#askPeers();
-    if (!this.#isNeeded()) return [];
+    const { host, cluster } = this.#parts;
+    // During a move, the table does not say which replicas have a vote.
+    const isMoving = host.partitionIds.some((id) => cluster.table.find(id)?.leaving.length);
+    if (!isMoving && !this.#isNeeded()) return [];
     return [...this.#peers].flatMap(([node, phase]) => (phases.includes(phase) ? [node] : []));
   }
 

@@ -56,3 +56,27 @@ test.each([
 
   expect(await world.settle(waited, 100_000)).toBe(seconds * 1_000);
 });
+
+test.each([
+  ["stays for a peer's step while replicas move", [{ nodeId: 1 }], 55],
+  ["does not if a majority keeps running", [], 0],
+])("a node %s", async (_, leaving, seconds) => {
+  const { world, options } = surroundings();
+  const { clock, logger } = options;
+  const nodes = [1, 2, 3, 4].map((nodeId) => ({ nodeId }));
+  const phaseOf = (nodeId: number) => (nodeId === 2 ? "finishing" : "running");
+  const call = async ({ nodeId }: { nodeId: number }) => encodeJson({ phase: phaseOf(nodeId) });
+  const cluster = {
+    calls: { register() {}, call },
+    transport: { isAlive: () => true, onPeerChange() {} },
+    membership: { self: nodes[0], nodes: () => nodes },
+    table: { find: () => ({ replicas: nodes.slice(1), leaving }) },
+  };
+  const host = { partitionIds: [0], processor: () => ({}) };
+  const stop = new StopCoordinator(stub({ cluster, host, logger, world: options }));
+  const startMs = clock.monotonicMs();
+
+  const waited = stop.awaitPeers(startMs + 55_000).then(() => clock.monotonicMs() - startMs);
+
+  expect(await world.settle(waited, 100_000)).toBe(seconds * 1_000);
+});
