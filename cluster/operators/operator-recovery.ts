@@ -83,8 +83,8 @@ export class RecoveryOperatorService {
    *
    * The call can be repeated after any interruption, since the group's own membership shows whether
    * it still lacks a majority. Other survivors keep their data until the chosen replica leads.
-   * @throws ClusterError `CONFLICT` while a majority is reachable, `INVALID_REQUEST` without
-   *   `acceptDataLoss`
+   * @throws ClusterError `CONFLICT` while a majority is reachable or a node's replica is not
+   *   running, `INVALID_REQUEST` without `acceptDataLoss`
    */
   async unsafeRecover(request: OperatorRequestBody): Promise<RecoverReply> {
     const { cluster } = this.#options;
@@ -112,6 +112,7 @@ export class RecoveryOperatorService {
     }
     const recoveredFrom = describeSurvivor(best);
     const answering = new Set(reports.map(({ nodeId }) => nodeId));
+    requireRunningReplicas(partition, answering, present);
     await editPartition(metadata, partitionId, (current) => {
       const all = allReplicas(current);
       const staying = all.filter(({ replicaId }) => replicaId === best.replicaId);
@@ -134,6 +135,27 @@ export class RecoveryOperatorService {
     await cluster.calls.call(target, payload, { timeoutMs: RECOVER_TIMEOUT_MS });
     return { partitionId, survivors, recoveredFrom };
   }
+}
+
+/**
+ * A replica that starts later may have the newest log. With others it may also elect a leader,
+ * whose writes the recovered replica would discard.
+ */
+function requireRunningReplicas(
+  partition: PartitionPlacement,
+  answering: ReadonlySet<number>,
+  present: readonly SurvivingReplica[],
+): void {
+  const late = allReplicas(partition).find(
+    ({ nodeId, replicaId }) =>
+      answering.has(nodeId) && present.every((replica) => replica.replicaId !== replicaId),
+  );
+  if (late === undefined) return;
+  throw new ClusterError(
+    "CONFLICT",
+    `Node ${late.nodeId} answers, but its replica of partition ${partition.partitionId} does not ` +
+      "run. Wait until it has started, or stop that node and count it as lost",
+  );
 }
 
 /** @param wanted the node that the operator has chosen, if any */

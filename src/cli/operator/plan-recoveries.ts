@@ -14,21 +14,25 @@ export interface PartitionRecovery {
 
 /**
  * Determines which replicas of each partition survive the loss of the `lost` nodes.
- * @throws OperatorError `NODE_DOWN` when a surviving replica does not respond, since it may have
- *   the newest log; `NODE_ALIVE` when a node that is declared lost responds and has replicas
+ * @throws OperatorError `NODE_DOWN` when a surviving or leaving replica does not respond, since it
+ *   may have the newest log; `NODE_ALIVE` when a node that is declared lost responds and has
+ *   replicas
  */
 export function planRecoveries(
   partitions: readonly PartitionReply[],
   { nodes, lost }: { readonly nodes: readonly NodeReply[]; readonly lost: readonly number[] },
 ): readonly PartitionRecovery[] {
   const living = lost.filter((id) => nodes.some(({ nodeId, isAlive }) => nodeId === id && isAlive));
+  const mayReturn = (id: number) =>
+    !lost.includes(id) && nodes.some((node) => node.nodeId === id && node.storageState !== "gone");
   const plan = partitions.map(({ partitionId, replicas, leaving, members }) => {
     // Replicas that are being removed count as survivors only if all other replicas are lost. They
     // may still have all the data.
     const isLeft = replicas.some(({ nodeId }) => !lost.includes(nodeId));
     const holders = (isLeft ? replicas : [...replicas, ...leaving]).map(({ nodeId }) => nodeId);
     const survivors = holders.filter((nodeId) => !lost.includes(nodeId));
-    const silent = survivors.filter((nodeId) =>
+    const awaited = leaving.map(({ nodeId }) => nodeId).filter(mayReturn);
+    const silent = [...survivors, ...awaited].filter((nodeId) =>
       members.every((member) => member.nodeId !== nodeId || member.role === undefined),
     );
     return {

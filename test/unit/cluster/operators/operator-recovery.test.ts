@@ -27,3 +27,24 @@ test.each([
 
   await expect(recovered).rejects.toThrow(text);
 });
+
+test.each([
+  ["has not started", []],
+  ["has stopped", [{ ...EMPTY, replicaId: 2, voters: [1, 2, 3], isStopped: true }]],
+])("an unsafe recovery waits for a node whose replica %s", async (_, replicas) => {
+  const replication = { nodeCopies: 2, zoneCopies: 1 };
+  const table = planInitialTable({ partitionCount: 1, nodes: placementNodes(3), replication });
+  const survivor = { ...EMPTY, voters: [1, 2, 3] };
+  const call = async ({ nodeId }: { nodeId: number }) =>
+    encodeJson({ nodeId, replicas: nodeId === 1 ? [survivor] : replicas });
+  const cluster = {
+    metadata: { get: async () => ({ contents: encodePartitionTable(table), version: 1 }) },
+    membership: { nodes: () => [1, 2].map((nodeId) => ({ nodeId, isAlive: true })) },
+    calls: { call },
+  };
+  const service = new RecoveryOperatorService(stub({ cluster }));
+
+  const recovered = service.unsafeRecover({ partitionId: 0, acceptDataLoss: true });
+
+  await expect(recovered).rejects.toThrow(/^Node 2 answers, but its replica of partition 0 does/);
+});
