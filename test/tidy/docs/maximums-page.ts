@@ -19,13 +19,14 @@ import { TOOLS } from "./tool-maximums.ts";
 
 const INTRODUCTION = `# Maximum sizes and counts
 
-These maximums keep one caller, handler or query from using up a node. The column "beyond" says what
-happens to the excess, or with which [code](../errors.md) Stet refuses it. A size beside a count is
-for all items together. Values with a link are defaults that you can change.
+The column "beyond" says what happens to the excess, or with which [code](../errors.md) Stet refuses
+it. A size beside a count is for all items together. Linked values are defaults that you can change.
 [Flow control](../flow-control.md) sets your own limits on concurrency, rates and budgets.
 A node with less than 2 GiB has [lower bounds for its memory](../sizing.md#memory).`;
 
-const JOURNALS = `The library has its own maximums for [a fan-out](fan-out.md#maximums).
+const JOURNALS = `The library [records results as JSON](../library.md#steps),
+in Python [by their types](../library-python.md). It has its own maximums for
+[a fan-out](fan-out.md#maximums).
 
 ## Journals
 

@@ -31,18 +31,16 @@ Stet comes with [alerts and dashboards](../deploy/README.md#monitoring).
 - In a protected cluster, a scraper needs a [certificate](certificates.md#certificates-of-tools).
   Create it with \`stet access certificate prometheus --role metrics\`. Prometheus takes it with
   \`scheme: https\` and \`tls_config\` in its \`scrape_config\`.
-- With \`metrics-require-token = true\`, a scraper needs a [token](tokens.md) of the role
-  \`metrics\` instead. Prometheus sends it with \`authorization: {credentials: stet_…}\` in its
-  \`scrape_config\`.
+- With \`metrics-require-token = true\`, as in the chart, a scraper needs a [token](tokens.md) of
+  the role \`metrics\` instead: \`authorization: {credentials: stet_…}\`.
 - All metrics except those of the storage engine have the labels \`cluster_name\` and \`node_name\`.
 - Unless its entry names a type, a metric is a *counter* if it ends in \`_total\`, else a *gauge*.
 - A *summary* has quantiles over the last 30 to 60 s, which you cannot add up over nodes. Where that
   is common, there is also a *histogram*, whose name ends in \`_hist\`.
 - Durations are in seconds, unless named \`micros\`.
 
-A *partition* is a part of all keys. Several nodes have a *replica* of it, and one of them
-*leads*: it serves the calls. The replicas of one partition are a *group*; the documents of the
-cluster have one as well. The leader *proposes* a record to the group. The record is *committed*
+The replicas of one [partition](concepts.md) are a *group*; the cluster's documents
+have one too. The leader *proposes* a record to the group. The record is *committed*
 when enough replicas have it on disk, and then *applied*.`;
 
 const ENGINE = `Each of the following metrics has the label \`db\`, and shows the statistic or
