@@ -146,9 +146,9 @@ function requireRunningReplicas(
   answering: ReadonlySet<number>,
   present: readonly SurvivingReplica[],
 ): void {
+  // During a rebuild, the table lists two replicas of a node, which runs only the newer one.
   const late = allReplicas(partition).find(
-    ({ nodeId, replicaId }) =>
-      answering.has(nodeId) && present.every((replica) => replica.replicaId !== replicaId),
+    ({ nodeId }) => answering.has(nodeId) && present.every((replica) => replica.nodeId !== nodeId),
   );
   if (late === undefined) return;
   throw new ClusterError(
