@@ -104,7 +104,8 @@ export class AttemptStream
   gatewayStatus: number | undefined;
   /** True if the response has the status of a proxy's timeout. 524 is Cloudflare's. */
   hasTimeoutStatus = false;
-  hasSuccessStatus = false;
+  /** True if the response has an SDK's status and content type. */
+  hasSdkHead = false;
   onGone: (() => void) | undefined;
 
   constructor(parts: AttemptStreamOptions, environment: AttemptStreamDependencies) {
@@ -313,7 +314,6 @@ export class AttemptStream
     const { clock, observer } = this.#environment;
     observer.onResponseHead?.(status, this.options.mode);
     this.server = headers.get("x-restate-server");
-    this.hasSuccessStatus = status === 200;
     this.hasTimeoutStatus = status === 504 || status === 524;
     if (status >= 502 && status <= 504) this.gatewayStatus = status;
     else this.#environment.onResponse(this.options);
@@ -325,6 +325,7 @@ export class AttemptStream
       retryAfterMs:
         status === 200 ? undefined : parseRetryAfter(headers.get("retry-after"), clock.nowMs()),
     });
+    this.hasSdkHead = this.#attempt.phase !== "over";
   }
 
   onData(chunk: Uint8Array): void {

@@ -60,8 +60,9 @@ export function examineFailure(
   const idle = hasProgress ? undefined : findIdleness(cause, durationMs);
   const isSilent = cause.documentedCode !== HANDLER_ERROR && idle === undefined;
   const hasRun = stream.hasHead && !neverStarted && stream.gatewayStatus === undefined;
-  // In an outage, proxies and hosts fail each request at once. That must not spend a budget.
-  const isTurnedAway = !stream.hasSuccessStatus && durationMs < REPLAY_MS_MAX;
+  // In an outage, a proxy or host fails each request itself. That must not spend a budget.
+  const isTurnedAway =
+    !stream.hasSdkHead && (durationMs < HOST_TIMEOUT_MS_MIN || stream.gatewayStatus === 503);
   const isCutOff = durationMs >= HOST_TIMEOUT_MS_MIN && endsAsByTimeout(stream, cause);
   return {
     origin: originOf(stream, cause),

@@ -131,3 +131,13 @@ test("the last attempt tells its limits too", async () => {
     { kind: expect.stringMatching(/^(pause|fail)$/) },
   ]);
 });
+
+test.each([
+  ["an SDK's response that just ends", head(200), true],
+  ["a placeholder page", head(200, { "content-type": "text/html" }), undefined],
+  ["a proxy's error", head(502), undefined],
+])("the journal may lack a step after %s: %s", async (_, answer, expected) => {
+  const last = (await attempt((peer) => peer, answer)).at(-1);
+
+  expect(last?.kind === "fail-attempt" ? last.limits?.mayLackSteps : last).toBe(expected);
+});

@@ -31,18 +31,19 @@ table("a step is lost if it ran and the SDK said nothing", [
 ]);
 
 table("the journal may lack a step unless the SDK has reported the failure", [
-  [{ hasSuccessStatus: true, isInStep: false }, { mayLackSteps: true }],
-  [{ hasHead: false, durationMs: 2_000 }, { mayLackSteps: true }],
-  [{ gatewayStatus: 502, durationMs: 2_000 }, { mayLackSteps: true }],
+  [{ hasSdkHead: true, isInStep: false }, { mayLackSteps: true }],
+  [{ hasHead: false, durationMs: 7_000 }, { mayLackSteps: true }],
+  [{ gatewayStatus: 504, durationMs: 7_000 }, { mayLackSteps: true }],
   [{ hasHead: false }, { mayLackSteps: false }],
-  [{ gatewayStatus: 503 }, { mayLackSteps: false }],
-  [{ ...UNSENT, durationMs: 2_000 }, { mayLackSteps: false }],
-  [{ ...ERROR, hasSuccessStatus: true, hasProgress: true }, { mayLackSteps: false }],
-  [{ documentedCode: "RT0016", hasSuccessStatus: true }, { mayLackSteps: false }],
+  [{ gatewayStatus: 502, durationMs: 6_999 }, { mayLackSteps: false }],
+  [{ gatewayStatus: 503, durationMs: 10_000 }, { mayLackSteps: false }],
+  [{ ...UNSENT, durationMs: 7_000 }, { mayLackSteps: false }],
+  [{ ...ERROR, hasSdkHead: true, hasProgress: true }, { mayLackSteps: false }],
+  [{ documentedCode: "RT0016", hasSdkHead: true }, { mayLackSteps: false }],
 ]);
 
 test("the journal may lack a step if the response just ends", () => {
-  const failed = examineFailure(stub({ hasSuccessStatus: true }), stub({ cause: ENDED_EARLY }), 5);
+  const failed = examineFailure(stub({ hasSdkHead: true }), stub({ cause: ENDED_EARLY }), 5);
 
   expect(failed).toMatchObject({ mayLackSteps: true, idle: undefined });
 });
