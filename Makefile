@@ -330,7 +330,7 @@ upgrade: setup test/faults/upgrade/run.ts ## a rolling restart from an earlier r
 upgrade: OPTIONS = $(if $(FROM),--from $(FROM))
 production-day: setup $(PYTHON_TOOLS)/.stet-setup $(if $(findstring oracle,$(ARGS)),$(ORACLE)) test/faults/production-day/run.ts ## real sizes, slow steps and several workers, through kills and deploys
 ordinary: setup $(ORACLE) test/faults/ordinary/run.ts ## what happens to a server every day, beside Restate
-old-cluster: setup test/faults/old-cluster/run.ts ## an aged cluster beside an empty one, and an hour of load that must level off
+old-cluster: setup test/faults/old-cluster/run.ts ## an aged cluster beside an empty one, and a long load that must level off
 everything: setup test/faults/everything/run.ts ## all features together, through faults and a restore; needs Java, Python
 
 ##@ What users install and see

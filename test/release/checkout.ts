@@ -7,7 +7,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { UsageError } from "#fixtures/usage-error";
 
-/** This limit only ends hangs. The longest row takes about an hour. */
+/** This limit only ends hangs. The longest row takes 100 minutes. */
 const TIME_LIMIT = "2h";
 const EXIT_TIMED_OUT = 124;
 /** These variables would make a target run less, rewrite its expectations, or try another build. */

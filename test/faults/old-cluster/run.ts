@@ -23,8 +23,9 @@ cluster with an empty one, and prints each figure with its bound. Its steps are:
   join      a fourth node gets its share, under calls
 
 The part "soak" runs three nodes under mixed load with retentions of a minute. Memory, disk, open
-files and metric series of each node must level off; level.ts has the rule. The nodes truncate their
-logs every five minutes or so, and a run of less than half an hour may take that for growth.
+files and metric series of each node must level off; level.ts has the rule. Compiled code and the
+allocator's peaks grow for some 50 minutes, which a shorter run than the default may take for a
+leak.
 
 It needs Linux, and at the full scale about 30 GB in the temporary folder.
 
@@ -33,7 +34,7 @@ Options:
   --scale PERCENT   of the aged cluster's sizes (default: 100)
   --rest-seconds N  of the step "rest" (default: 900)
   --calls N         measured calls to each cluster in the step "calls" (default: 30000)
-  --soak-minutes N  of the soak (default: 60)
+  --soak-minutes N  of the soak (default: 100)
   --rate N          operations per second in the soak (default: 60)
   --samples FILE    append the soak's samples to this file, as lines of JSON
   --help            print this text
@@ -47,7 +48,7 @@ async function main(): Promise<number> {
     scale: { type: "string", default: "100" },
     "rest-seconds": { type: "string", default: "900" },
     calls: { type: "string", default: "30000" },
-    "soak-minutes": { type: "string", default: "60" },
+    "soak-minutes": { type: "string", default: "100" },
     rate: { type: "string", default: "60" },
     samples: { type: "string" },
   });
