@@ -43,7 +43,7 @@ test("the index of the manual links to every page", () => {
 
 test("each reference page has a link in its guide, or else in the index", () => {
   // A merged page stays for the links of earlier releases.
-  const isMerged = (name: string) => read(`reference/${name}`).includes("This page is now part of");
+  const isMerged = (name: string) => /^# .*\n\nSee \[/.test(read(`reference/${name}`));
   const unlinked = readdirSync(join(ROOT, "docs/reference"))
     .filter((name) => !isMerged(name))
     .filter(
