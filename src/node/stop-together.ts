@@ -130,7 +130,7 @@ export class StopCoordinator {
     await this.#askPeers();
     const { host, cluster } = this.#parts;
     // During a move, the table does not say which replicas have a vote.
-    const isMoving = host.partitionIds.some((id) => cluster.table.find(id)?.leaving.length);
+    const isMoving = host.partitionIds.some((id) => cluster.table.find(id)?.leaving?.length);
     if (!isMoving && !this.#isNeeded()) return [];
     return [...this.#peers].flatMap(([node, phase]) => (phases.includes(phase) ? [node] : []));
   }
