@@ -119,7 +119,7 @@ const storedEventCodec = union<AttemptEvent | CompactCommandEvent>({
     retry: optional(4, storedRetryCodec),
   }),
   started: variant(10, { upTo: field(1, uint) }),
-  "ask-limits": variant(11, { number: field(1, uint), chargesLostSteps: optional(2, bool) }),
+  "ask-limits": variant(11, { number: field(1, uint), mayLackSteps: optional(2, bool) }),
   pause: variant(7, { cause: optional(1, attemptFailureCodec), isAskedFor: optional(2, bool) }),
   fail: variant(8, {
     failure: field(1, failureCodec),

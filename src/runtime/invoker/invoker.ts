@@ -173,7 +173,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
     const waits = active.restoreRetry(handover, this.#options.clock.nowMs());
     if (waits) this.#awaitStoredRetry(active, handover);
-    else if (handover.mustAsk === true) this.#askLimits(active);
+    else if (handover.mustAsk === true) this.#askLimits(active, true);
     else if (delayMs === 0) this.#makeReady(active);
     else this.#holdBack(active, delayMs);
   }
@@ -225,11 +225,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return limits !== undefined || host.isLimited(target);
   }
 
-  #askLimits(active: ActiveInvocation): void {
+  #askLimits(active: ActiveInvocation, isInherited = false): void {
     active.phase = "backing-off";
     const limits = this.#limitsOf(active);
     this.stored.noteAsking(active);
-    if (!limits.isAsking) limits.ask(this.#options.random);
+    if (!limits.isAsking) limits.ask(this.#options.random, isInherited);
   }
 
   /** Requests a slot, once no abandoned handler of the same invocation or key may still run. */

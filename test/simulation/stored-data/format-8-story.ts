@@ -85,7 +85,7 @@ async function passedLevels(calls: LoopedPartition): Promise<void> {
 async function lostSteps(calls: LoopedPartition): Promise<void> {
   const losses: Record<string, readonly AttemptEvent[]> = {
     "lost-worker": [failed({ mayLackSteps: true }), ASK],
-    "lost-leader": [{ kind: "ask-limits", number: 7, chargesLostSteps: true }],
+    "lost-leader": [{ kind: "ask-limits", number: 7, mayLackSteps: true }],
   };
   const ordered = { ...PIN, libraryOrder: "2" };
   for (const [name, events] of Object.entries(losses)) {

@@ -130,7 +130,7 @@ const NAMES = {
     Sparse<CommandOf<"review-claims">>
   >,
   failure: { mayLackSteps: true },
-  ask: { chargesLostSteps: true } satisfies Every<
+  ask: { mayLackSteps: true } satisfies Every<
     Sparse<Extract<AttemptEvent, { kind: "ask-limits" }>>
   >,
 };

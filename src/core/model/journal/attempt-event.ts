@@ -91,8 +91,8 @@ export type AttemptEvent =
   | {
       readonly kind: "ask-limits";
       readonly number: number;
-      /** Turns on the format feature `lost-step-charges`. */
-      readonly chargesLostSteps?: boolean | undefined;
+      /** An earlier leader may have started a step that the journal lacks. Needs format 8. */
+      readonly mayLackSteps?: boolean | undefined;
     }
   | {
       readonly kind: "pause";

@@ -89,13 +89,13 @@ function applyFailureToLimits(
 export function applyRetryLimitRequest(
   turn: Turn,
   running: Running,
-  { number: askNumber, chargesLostSteps }: Extract<AttemptEvent, { readonly kind: "ask-limits" }>,
+  request: Extract<AttemptEvent, { readonly kind: "ask-limits" }>,
 ): void {
   const hadClaims = running.status.metadata.hasClaims === true;
   ensureClaims(turn, running);
   const { id } = running;
   const { metadata, token } = running.status;
-  changeClaims(turn, id, { askNumber });
+  changeClaims(turn, id, { askNumber: request.number });
   const { awaited, tickets, holdsSlots, owesStart } = claimsOf(turn.state, id);
   // The invocation is already waiting for a ticket, which an earlier leader requested for this
   // retry.
@@ -109,7 +109,7 @@ export function applyRetryLimitRequest(
   const needsUnits = tickets.some(({ ticket }) =>
     limitLevelsWithRules(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );
-  const mayLackSteps = isInterrupted && chargesLostSteps;
+  const mayLackSteps = isInterrupted && request.mayLackSteps;
   const note = { freesSlots: needsUnits || holdsSlots, neverStarted: false, mayLackSteps };
   // Permits stay here: if the retry has to wait for units, its lease frees them.
   applyFailureToLimits(turn, running, note, "none");

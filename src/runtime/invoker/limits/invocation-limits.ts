@@ -73,10 +73,12 @@ export class InvocationLimits implements Deadline {
   /**
    * Asks the limits to admit a retry. The request has a random number, so that a response to an
    * earlier leader's request is not mistaken for its response.
+   * @param isInherited true if an earlier leader made the last attempt
    */
-  ask(random: Random): void {
+  ask(random: Random, isInherited: boolean): void {
     this.#askNumber = random.nextBelow(2 ** 30);
-    this.#active.report([{ kind: "ask-limits", number: this.#askNumber }]);
+    const lost = isInherited && { mayLackSteps: true };
+    this.#active.report([{ kind: "ask-limits", number: this.#askNumber, ...lost }]);
   }
 
   /**

@@ -16,7 +16,7 @@ export function adaptEventsToFormat(
   format: number,
 ): readonly AttemptEvent[] {
   const charged = formatAllows(format, "lost-step-charges")
-    ? withLostStepCharges(reported)
+    ? reported
     : reported.map(withoutLostSteps);
   const counted = formatAllows(format, "own-failures") ? charged : charged.map(withoutOwnFailures);
   const retried = formatAllows(format, "stored-retries") ? counted : counted.map(withoutRetry);
@@ -30,14 +30,8 @@ export function adaptEventsToFormat(
   return last.kind === "fail" ? events.with(-1, { ...last, notesCancel: true }) : events;
 }
 
-/** A request to the limits is the only event of its report. */
-function withLostStepCharges(events: readonly AttemptEvent[]): readonly AttemptEvent[] {
-  const first = events[0];
-  if (first?.kind !== "ask-limits") return events;
-  return events.with(0, { ...first, chargesLostSteps: true });
-}
-
 function withoutLostSteps(event: AttemptEvent): AttemptEvent {
+  if (event.kind === "ask-limits") return { ...event, mayLackSteps: undefined };
   if (event.kind !== "fail-attempt" || event.limits?.mayLackSteps === undefined) return event;
   return { ...event, limits: { ...event.limits, mayLackSteps: undefined } };
 }

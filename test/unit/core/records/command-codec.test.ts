@@ -130,7 +130,7 @@ const attemptEvent = union<AttemptEvent>({
   end: {},
   "fail-attempt": { cause, limits: optional(failureNote) },
   started: { upTo: uint },
-  "ask-limits": { number: uint, chargesLostSteps: optional(fc.boolean()) },
+  "ask-limits": { number: uint, mayLackSteps: optional(fc.boolean()) },
   pause: { cause: optional(cause), isAskedFor: optional(fc.boolean()) },
   fail: { failure },
 });

@@ -84,6 +84,18 @@ test.each([
   ]);
 });
 
+test.each([
+  ["may have lost a step of the earlier one", 0, true],
+  ["has lost none during a back-off", 500, undefined],
+])("a new leader %s", (_, delayMs, mayLackSteps) => {
+  const { node, invoke, retryIn } = start();
+  invoke({ retry: retryIn(delayMs), mustAsk: true });
+
+  node.pass(delayMs);
+
+  expect(node.events).toEqual([{ kind: "ask-limits", number: expect.any(Number), mayLackSteps }]);
+});
+
 test.each(["abort", "retryNow"] as const)("a back-off takes room in memory until %s", (method) => {
   const { invoker, invoke, retryIn } = start({ limits: { waitingMax: 1 } });
   const id = invoke({ retry: retryIn(500) });

@@ -186,9 +186,9 @@ test.each([
   ["its handler's error", [failed(), ASK], 10],
   ["a lost worker", [failed({ mayLackSteps: true }), ASK], 20],
   ["a lost worker and a strange permit", [failed({ mayLackSteps: true, concerns: "x" }), ASK], 20],
-  ["a lost leader", [{ ...ASK, chargesLostSteps: true }], 20],
+  ["a lost leader", [{ ...ASK, mayLackSteps: true }], 20],
   ["a lost leader in format 7", [ASK], 10],
-  ["its handler's error and a lost leader", [failed(), { ...ASK, chargesLostSteps: true }], 10],
+  ["its handler's error and a lost leader", [failed(), { ...ASK, mayLackSteps: true }], 10],
 ])("a permit without a step in the journal, and the retry after %s", async (_, events, cost) => {
   const world = await open(BUDGET);
   await world.call("a", undefined);

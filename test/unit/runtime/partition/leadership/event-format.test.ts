@@ -32,8 +32,9 @@ test.each([
 ])("format %i charges for the steps that an attempt may have lost: %s", (format, isSet) => {
   const limits = { freesSlots: false, neverStarted: false, mayLackSteps: true };
   const failure = stub<AttemptEvent>({ kind: "fail-attempt", limits });
+  const ask = { ...ASK, mayLackSteps: true };
 
-  expect(adaptEventsToFormat([ASK], format)).toEqual([{ ...ASK, chargesLostSteps: isSet }]);
+  expect(adaptEventsToFormat([ask], format)).toEqual([{ ...ASK, mayLackSteps: isSet }]);
   expect(adaptEventsToFormat([PIN, failure], format)).toEqual([
     PIN,
     { ...failure, isOwnEvent: true, limits: { ...limits, mayLackSteps: isSet } },
