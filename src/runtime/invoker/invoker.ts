@@ -38,7 +38,7 @@ import type {
 } from "./invoker-contract.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { InvocationLimits } from "./limits/invocation-limits.ts";
+import { asksForPermit, InvocationLimits } from "./limits/invocation-limits.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 import { appSlotsNameOf, appSlotsOf, slotClaimOf } from "./queues/app-slots.ts";
@@ -170,16 +170,16 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (handover.renewedFrom === undefined) this.#observer.onEnqueued?.(host.partitionId);
     else this.retries.track(active, handover.renewedFrom);
     if (handover.grant !== undefined) this.#limitsOf(active).take(handover.grant);
+    if (handover.mustAsk === true) this.#limitsOf(active).mayLackSteps = true;
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
     const waits = active.restoreRetry(handover, this.#options.clock.nowMs());
-    if (waits) this.#awaitStoredRetry(active, handover);
-    else if (handover.mustAsk === true) this.#askLimits(active, true);
+    if (waits) this.#awaitStoredRetry(active);
+    else if (handover.mustAsk === true) this.#askLimits(active);
     else if (delayMs === 0) this.#makeReady(active);
     else this.#holdBack(active, delayMs);
   }
 
-  #awaitStoredRetry(active: ActiveInvocation, { mustAsk }: InvocationHandover): void {
-    if (mustAsk === true) this.#limitsOf(active);
+  #awaitStoredRetry(active: ActiveInvocation): void {
     this.retries.hold(active);
     this.#backOff(active);
   }
@@ -225,11 +225,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return limits !== undefined || host.isLimited(target);
   }
 
-  #askLimits(active: ActiveInvocation, isInherited = false): void {
+  #askLimits(active: ActiveInvocation): void {
     active.phase = "backing-off";
     const limits = this.#limitsOf(active);
     this.stored.noteAsking(active);
-    if (!limits.isAsking) limits.ask(this.#options.random, isInherited);
+    if (!limits.isAsking) limits.ask(this.#options.random);
   }
 
   /** Requests a slot, once no abandoned handler of the same invocation or key may still run. */
@@ -501,6 +501,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   ): void {
     if (active.stream !== stream || active.phase !== "running") return;
     active.noteEvents(events);
+    if (events.some(asksForPermit)) this.#limitsOf(active);
     active.limits?.markRejectedSteps(events, this.#options.clock.nowMs());
     if (outcome === undefined) {
       observeRecovery(this.#options, active, stream);

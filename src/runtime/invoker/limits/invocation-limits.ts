@@ -21,6 +21,12 @@ const POLL_INTERVAL_MS = 50;
  */
 const SILENT_POLLS_MAX = 100;
 
+/** A call is under limits from its request on, since it may fail before the grant arrives. */
+export function asksForPermit(event: AttemptEvent): boolean {
+  if (event.kind !== "command") return false;
+  return event.command.kind === "permit" && event.command.request.kind === "acquire";
+}
+
 /**
  * The invoker's flow control state for one invocation: its pending request for admission, the
  * attempt start that it still has to report to its limits, and the words of back-off errors.
@@ -46,6 +52,8 @@ export class InvocationLimits implements Deadline {
    * counts that.
    */
   grantedAtMs: number | undefined;
+  /** True until the first request, if an earlier leader may have made the last attempt. */
+  mayLackSteps = false;
 
   // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
@@ -73,11 +81,11 @@ export class InvocationLimits implements Deadline {
   /**
    * Asks the limits to admit a retry. The request has a random number, so that a response to an
    * earlier leader's request is not mistaken for its response.
-   * @param isInherited true if an earlier leader made the last attempt
    */
-  ask(random: Random, isInherited: boolean): void {
+  ask(random: Random): void {
     this.#askNumber = random.nextBelow(2 ** 30);
-    const lost = isInherited && { mayLackSteps: true };
+    const lost = this.mayLackSteps && { mayLackSteps: true };
+    this.mayLackSteps = false;
     this.#active.report([{ kind: "ask-limits", number: this.#askNumber, ...lost }]);
   }
 

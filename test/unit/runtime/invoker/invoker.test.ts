@@ -9,7 +9,7 @@ import type {
 } from "#runtime/invoker/index";
 import { stub } from "../../stub.ts";
 import { DEPLOYMENT, FakeNode, OBJECT, SERVICE } from "./fake-node.ts";
-import { awaiting, error, run, sleep, suspension } from "./messages.ts";
+import { awaiting, call, error, run, sleep, suspension } from "./messages.ts";
 import { kindsOf } from "./observations.ts";
 import { answer } from "./outage.ts";
 import { GRANT, ID, OTHER_ID } from "./parts.ts";
@@ -84,17 +84,37 @@ test.each([
   ]);
 });
 
-test.each([
-  ["may have lost a step of the earlier one", 0, true],
-  ["has lost none during a back-off", 500, undefined],
-])("a new leader %s", (_, delayMs, mayLackSteps) => {
-  const { node, invoke, retryIn } = start();
-  invoke({ retry: retryIn(delayMs), mustAsk: true });
-
+// The clock of the earlier leader may have been past the end of the back-off.
+test.each([0, 500])("a new leader may lack a step, with %d ms of a back-off left", (delayMs) => {
+  const { node, invoker, invoke, retryIn } = start();
+  const id = invoke({ retry: retryIn(delayMs), mustAsk: true });
   node.pass(delayMs);
+  invoker.grantLimits(id, 1, { ...GRANT, askNumber: 0 });
+  node.stream.head();
+  node.stream.send(error({ code: 500, message: "again" }));
+  invoker.attemptFailureRecorded(id, 1);
 
-  expect(node.events).toEqual([{ kind: "ask-limits", number: expect.any(Number), mayLackSteps }]);
+  invoker.retryNow(id);
+
+  const requests = node.events.filter(({ kind }) => kind === "ask-limits");
+  expect(requests.map((each) => "mayLackSteps" in each)).toEqual([true, false]);
 });
+
+test.each([
+  ["a permit", { serviceName: "stet.limits", handlerName: "acquire" }, true],
+  ["another service", { serviceName: "Svc", handlerName: "run" }, false],
+])(
+  "a call that asks for %s and fails at once tells its limits, if it has any",
+  (_, target, isTold) => {
+    const { node, respond } = start();
+    const ids = { invocationIdNotificationIdx: 1, resultCompletionId: 2 };
+
+    respond(call({ ...target, ...ids, parameter: Buffer.from('{"limit":"m"}') }), LONG_DELAY);
+
+    expect(kindsOf(node.events).slice(-2)).toEqual(["command", "fail-attempt"]);
+    expect(node.events.some((each) => "limits" in each)).toBe(isTold);
+  },
+);
 
 test.each(["abort", "retryNow"] as const)("a back-off takes room in memory until %s", (method) => {
   const { invoker, invoke, retryIn } = start({ limits: { waitingMax: 1 } });
