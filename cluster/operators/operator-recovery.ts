@@ -154,7 +154,7 @@ function requireRunningReplicas(
   throw new ClusterError(
     "CONFLICT",
     `Node ${late.nodeId} answers, but its replica of partition ${partition.partitionId} does not ` +
-      "run. Wait until it has started, or stop that node and count it as lost",
+      "run. Wait until it has started, or mend what that node's health reports",
   );
 }
 
