@@ -249,7 +249,7 @@ export type Command =
       readonly failure?: Failure | undefined;
     })
   | (InvocationOperation<"pause-invocation"> & {
-      /** A step is running, so the pause waits for that step's result. */
+      /** A step may be running, so the pause waits for the end of the attempt. */
       readonly afterStep?: boolean | undefined;
     })
   | (InvocationOperation<"resume-invocation"> & {

@@ -236,13 +236,11 @@ export interface Invoker {
    * its handler a permit.
    */
   grantLimits(invocationId: InvocationId, token: HandoverToken, grant: LimitGrant): void;
-  /** True while a `ctx.run` step of the handler may be running. */
-  isInStep(invocationId: InvocationId): boolean;
   /** Returns undefined unless an invocation holds a slot, or waits for one of its app. */
   slotOf(invocationId: InvocationId): SlotClaim | undefined;
   /**
    * Asks the handler to suspend. Running steps may still deliver their results. Reports a `pause`
-   * if no attempt is in progress.
+   * if no attempt is in progress, or if the handler neither suspends nor starts a step soon.
    */
   endAfterStep(invocationId: InvocationId, token: HandoverToken): void;
   /** Drops the invocation, resetting the stream if one is open. */

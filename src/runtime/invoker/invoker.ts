@@ -19,6 +19,7 @@ import { CallResolver } from "./execution/call-resolver.ts";
 import { CarriedStreams } from "./execution/carried-streams.ts";
 import { holdUntilConfirmed } from "./execution/confirm-lead.ts";
 import { AttemptRequestBuilder } from "./execution/deployment-call.ts";
+import { endForPause } from "./execution/end-for-pause.ts";
 import {
   attemptResultOf,
   crashPauseEvent,
@@ -328,16 +329,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return slotClaimOf(this.#quota, this.#invocations.get(invocationId));
   }
 
-  isInStep(invocationId: InvocationId): boolean {
-    return this.#invocations.get(invocationId)?.stream?.isInStep === true;
-  }
-
   endAfterStep(invocationId: InvocationId, token: HandoverToken): void {
-    const active = this.#invocations.get(invocationId);
+    const active = this.#find(invocationId, token);
     // If the invocation has left the invoker, its last report is already on its way.
-    if (active?.token !== token) return;
-    if (active.stream !== undefined) active.stream.askToSuspend({ withholds: true });
-    else this.#leaveWith(active, { kind: "pause", cause: undefined, isAskedFor: true });
+    if (active === undefined) return;
+    endForPause(active, this.#environment, (event) => this.#leaveWith(active, event));
   }
 
   #leaveWith(active: ActiveInvocation, event: AttemptEvent): void {

@@ -10,6 +10,7 @@ import { eventually } from "#fixtures/eventually";
 import { perFile } from "#fixtures/per-file";
 import { exchange } from "#fixtures/webhooks";
 
+export const BUSY_STEPS = 20;
 const HOUR = { hours: 1 };
 const starts = perFile(new Map<string, number>());
 const gates = perFile(new Map<string, PromiseWithResolvers<void>>());
@@ -64,10 +65,26 @@ const shapes = {
   },
 };
 
+async function busy(context: restate.Context, name: string) {
+  for (let index = 0; index < BUSY_STEPS; index++) {
+    await context.run(() => count(`${name} ${index}`));
+    await context.sleep(5);
+  }
+  return name;
+}
+
 const jobs = restate.service({
   name: "Jobs",
   handlers: {
     ...shapes,
+    /** It works outside steps until the test lets it go on. */
+    async unhurried(context: restate.Context, name: string) {
+      count(name);
+      await gateOf(name).promise;
+      await context.run("next", () => count(`${name} next`));
+      return name;
+    },
+    busy,
     async saga(context: restate.Context, name: string) {
       await step(context, name).catch(() => undefined);
       for (const undo of ["first", "second"]) await context.run(undo, () => undefined);
@@ -106,7 +123,7 @@ const jobs = restate.service({
 });
 
 /** Without streams in both directions, steps do not run beside other waits. */
-const plain = restate.service({ name: "Plain", handlers: { awaited: shapes.awaited } });
+const plain = restate.service({ name: "Plain", handlers: { awaited: shapes.awaited, busy } });
 
 /** Serves `Jobs` over HTTP/2 and `Plain` over HTTP/1.1. The returned function ends that. */
 export async function deployJobs(admin: string, host = "127.0.0.1"): Promise<() => void> {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange } from "#fixtures/webhooks";
-import { begin, deployJobs, finish, resultOf, startsOf } from "./jobs.ts";
+import { BUSY_STEPS, begin, deployJobs, finish, resultOf, startsOf } from "./jobs.ts";
 
 let node: NodeProcess;
 let undeploy: () => void;
@@ -108,6 +108,36 @@ test.each(["beside", "announced"])("a pause keeps the result of a step: %s", asy
   await operate(id, "resume");
 
   expect([await resultOf(node.ingress, id), startsOf(name)]).toEqual([name, 1]);
+});
+
+test("a pause keeps the result of a step that starts just after it", async () => {
+  const id = await begin(node.ingress, "Jobs/unhurried", "unhurried");
+
+  await operate(id, "pause");
+  finish("unhurried");
+  await whenIn(id, "paused");
+  await operate(id, "resume");
+
+  expect([await resultOf(node.ingress, id), startsOf("unhurried next")]).toEqual(["unhurried", 1]);
+});
+
+test.each(["Jobs", "Plain"])("pauses at any moment repeat no short step of %s", async (service) => {
+  const names = Array.from({ length: 50 }, (_, index) => `${service}-${index}`);
+
+  const results = names.map(async (name, index) => {
+    const { json } = await exchange("POST", `${node.ingress}/${service}/busy/send`, name);
+    await sleep(index * 4);
+    const { status } = await operate(json.invocationId, "pause");
+    if (status === 202) await whenIn(json.invocationId, "paused");
+    await operate(json.invocationId, "resume");
+    return resultOf(node.ingress, json.invocationId);
+  });
+
+  expect(await Promise.all(results)).toEqual(names);
+  const steps = names.flatMap((name) =>
+    Array.from({ length: BUSY_STEPS }, (_, index) => `${name} ${index}`),
+  );
+  expect(steps.filter((step) => startsOf(step) !== 1)).toEqual([]);
 });
 
 test("compensations run through if a call is cancelled while its pause waits", async () => {

@@ -17,7 +17,7 @@ export function applyPauseInvocation(turn: Turn, command: CommandOf<"pause-invoc
 /**
  * Pauses an invocation, depending on its status:
  *
- *   invoked, at a step                   -> (same)  paused when its attempt ends
+ *   invoked, `afterStep`                 -> (same)  paused when its attempt ends
  *   invoked, suspended                   -> paused  the running attempt is aborted
  *   paused                               -> (same)  already paused
  *   scheduled, inboxed, completed, free  -> (same)  refused

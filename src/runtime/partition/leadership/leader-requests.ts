@@ -35,10 +35,8 @@ export class LeaderRequests {
   // `buildLogCommand` gets the following on every request. As fields, they are allocated once.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
-  readonly #isInStep = (id: InvocationId) =>
-    this.#backlog.holds(id) ||
-    this.#elsewhere.has(id) ||
-    this.#options.services.invoker.isInStep(id);
+  readonly #isInInvoker = (id: InvocationId) =>
+    this.#backlog.holds(id) || this.#elsewhere.has(id) || this.#options.services.invoker.has(id);
 
   constructor(options: LeaderOptions, backlog: ProposalBacklog, elsewhere: AttemptsElsewhere) {
     this.#options = options;
@@ -92,7 +90,7 @@ export class LeaderRequests {
       random: services.random,
       format: services.format(),
       triggers: this.#triggers,
-      isInStep: this.#isInStep,
+      isInInvoker: this.#isInInvoker,
     });
     const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;
     const from = { deduplicationId, caller, waitMs };

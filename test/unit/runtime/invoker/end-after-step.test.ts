@@ -1,7 +1,7 @@
 /** An attempt that is to end, for an operator, when its steps have. */
 import { expect, test } from "vitest";
 import { FakeNode, SERVICE } from "./fake-node.ts";
-import { error, proposal, run, suspension } from "./messages.ts";
+import { error, proposal, run, sleep, suspension } from "./messages.ts";
 import { kindsOf } from "./observations.ts";
 
 const ASKED_FOR = { kind: "pause", cause: undefined, isAskedFor: true };
@@ -18,7 +18,7 @@ function atStep() {
 
 test("delivers the result of the step, and suspends", () => {
   const { node, id, stream } = atStep();
-  expect(node.invoker.isInStep(id)).toBe(true);
+  expect(node.invoker.streamOf(id)?.isInStep).toBe(true);
 
   node.invoker.endAfterStep(id, 1);
   expect(stream.isEnded).toBe(false);
@@ -27,7 +27,7 @@ test("delivers the result of the step, and suspends", () => {
   stream.send(suspension({ awaitingOn: { waitingCompletions: [1] } }));
 
   expect(kindsOf(node.events)).toEqual(["pin", "command", "run-completion", "suspend"]);
-  expect(node.invoker.isInStep(id)).toBe(false);
+  expect(node.invoker.streamOf(id)).toBeUndefined();
 });
 
 test("is cut when the step outlasts the timeouts of the service", () => {
@@ -61,4 +61,43 @@ test("is left alone if it is a later one", () => {
   node.invoker.endAfterStep(id, 0);
 
   expect(stream.isEnded).toBe(false);
+});
+
+/** A node whose handler is outside steps when the operator pauses it. */
+function beforeStep() {
+  const node = new FakeNode();
+  const id = node.invoke(SERVICE);
+  const { stream } = node;
+  stream.head();
+  node.invoker.endAfterStep(id, 1);
+  node.pass(4_999);
+  expect(node.events).not.toContainEqual(ASKED_FOR);
+  return { node, stream };
+}
+
+test("waits for a step that starts within five seconds", () => {
+  const { node, stream } = beforeStep();
+
+  stream.send(run(1));
+  node.pass(30_000);
+  stream.send(proposal(1), suspension({ awaitingOn: { waitingCompletions: [1] } }));
+
+  expect(kindsOf(node.events)).toEqual(["pin", "command", "run-completion", "suspend"]);
+});
+
+test("is abandoned after five seconds if it hangs outside steps", () => {
+  const { node } = beforeStep();
+
+  node.pass(1);
+
+  expect(node.events.at(-1)).toEqual(ASKED_FOR);
+});
+
+test("reports nothing more once it has suspended outside steps", () => {
+  const { node, stream } = beforeStep();
+
+  stream.send(sleep(1), suspension({ awaitingOn: { waitingCompletions: [1] } }));
+  node.pass(30_000);
+
+  expect(node.events.at(-1)).toMatchObject({ kind: "suspend" });
 });

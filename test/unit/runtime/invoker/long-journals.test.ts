@@ -114,9 +114,9 @@ describe("a long journal", () => {
     const node = stalledNode();
     const id = node.invoke(SERVICE, longJournal());
     await settle();
-    expect(node.invoker.isInStep(id)).toBe(false);
+    expect(node.invoker.streamOf(id)?.isInStep).toBe(false);
     await readAll(node, 0);
-    expect(node.invoker.isInStep(id)).toBe(true);
+    expect(node.invoker.streamOf(id)?.isInStep).toBe(true);
   });
 
   test("starts the inactivity timeout after its last piece", async () => {

@@ -17,3 +17,16 @@ test.each([
     expect(build({ deduplicationId: "of the router" })).toEqual({ ...change, deduplicationId });
   },
 );
+
+test.each([
+  ["runs", true, { kind: "invoked" }, true],
+  ["is suspended, and may wake", true, { kind: "suspended" }, false],
+  ["has a queued retry", true, { kind: "invoked", retry: { isQueued: true } }, false],
+  ["waits in the store for a slot", undefined, { kind: "invoked" }, false],
+])("the pause of a call that %s waits for steps: %s", async (_, afterStep, status, isInInvoker) => {
+  const context = { format: 8, read: async () => status, isInInvoker: () => isInInvoker };
+
+  const build = await buildLogCommand(stub({ kind: "pause-invocation" }), stub(context));
+
+  expect(typeof build === "function" && build(stub({}))).toMatchObject({ afterStep });
+});
