@@ -23,6 +23,7 @@ async function pauseAtStep(name: string): Promise<InvocationId> {
   const { host, invoker } = cluster.node(1);
   await host.request(id, asked);
   await invoker.whenRunning(id);
+  invoker.inStep.add(id);
   const answer = await host.request(id, { kind: "pause-invocation", invocationId: id });
   expect(answer).toEqual({ kind: "accepted" });
   return id;
