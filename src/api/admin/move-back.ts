@@ -22,8 +22,8 @@ import {
 import { checkReplay } from "./replay-check.ts";
 import type { RouteRequest } from "./route.ts";
 
-/** The maximum time to wait for a running invocation's step to end. */
-const PAUSE_MS_MAX = 5_000;
+/** The maximum time to wait for a running invocation's step to end. A hang takes 5 s. */
+const PAUSE_MS_MAX = 7_000;
 const POLL_MS = 100;
 
 interface MoveOptions {

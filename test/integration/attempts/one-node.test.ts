@@ -1,6 +1,6 @@
 // A single node stops, restarts and pauses calls, and neither repeats a step nor forgets a retry.
 import { setTimeout as sleep } from "node:timers/promises";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange } from "#fixtures/webhooks";
@@ -20,7 +20,7 @@ afterAll(async () => {
 });
 
 async function rowOf(id: string): Promise<Record<string, unknown>> {
-  const columns = "status, retry_count, next_retry_at, last_failure";
+  const columns = "status, retry_count, next_retry_at, last_failure, pinned_deployment_id";
   const query = `SELECT ${columns} FROM sys_invocation WHERE id = '${id}'`;
   const accept = { accept: "application/json" };
   return (await exchange("POST", `${node.admin}/query`, { query }, accept)).json.rows[0];
@@ -158,4 +158,18 @@ test("a cancellation reaches a step that has outlasted the inactivity timeout", 
 
   expect(await resultOf(node.ingress, id)).toMatchObject({ code: 409 });
   expect(startsOf("cancelled")).toBe(1);
+});
+
+test("a call that is paused before its first step resumes on the latest code", async () => {
+  const id = await begin(node.ingress, "Jobs/unhurried", "moved");
+  onTestFinished(await deployJobs(node.admin));
+  const latest = (await exchange("GET", `${node.admin}/services/Jobs`)).json.deployment_id;
+
+  await operate(id, "pause");
+  const resumed = operate(id, "resume?deployment=latest");
+  await sleep(200);
+  finish("moved");
+
+  expect([(await resumed).status, await resultOf(node.ingress, id)]).toEqual([200, "moved"]);
+  expect([(await rowOf(id))["pinned_deployment_id"], startsOf("moved next")]).toEqual([latest, 1]);
 });

@@ -17,6 +17,10 @@ import { precompressCommand } from "./precompression.ts";
 import { LARGE_PROPOSAL_BYTES, type ProposalBacklog } from "./proposal-backlog.ts";
 import { proposalRefusalError, requestAbortedError } from "./refusals.ts";
 
+const PAUSE_POLL_MS = 50;
+/** These polls outlast the five seconds that a pause gives a handler outside steps. */
+const PAUSE_POLLS_MAX = 120;
+
 /** Describes the caller of a request that goes through the log. */
 interface RequestSource {
   readonly deduplicationId: string | undefined;
@@ -37,6 +41,13 @@ export class LeaderRequests {
   readonly #triggers = { lastMs: 0 };
   readonly #isInInvoker = (id: InvocationId) =>
     this.#backlog.holds(id) || this.#elsewhere.has(id) || this.#options.services.invoker.has(id);
+  readonly #awaitStepOrEnd = async (id: InvocationId) => {
+    const { invoker, scheduler } = this.#options.services;
+    for (let polls = 0; polls < PAUSE_POLLS_MAX; polls++) {
+      if (invoker.streamOf(id)?.isInStep !== false) return;
+      await new Promise<void>((resolve) => scheduler.after(PAUSE_POLL_MS, resolve));
+    }
+  };
 
   constructor(options: LeaderOptions, backlog: ProposalBacklog, elsewhere: AttemptsElsewhere) {
     this.#options = options;
@@ -91,6 +102,7 @@ export class LeaderRequests {
       format: services.format(),
       triggers: this.#triggers,
       isInInvoker: this.#isInInvoker,
+      awaitStepOrEnd: this.#awaitStepOrEnd,
     });
     const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;
     const from = { deduplicationId, caller, waitMs };

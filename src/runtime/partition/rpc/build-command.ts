@@ -45,6 +45,8 @@ export interface CommandBuildContext {
   readonly triggers: { lastMs: number };
   /** Whether a node's invoker has an invocation in memory, or has reports of it on their way. */
   isInInvoker(id: InvocationId): boolean;
+  /** Waits while a handler runs outside steps, at most a little longer than a pause does. */
+  awaitStepOrEnd(id: InvocationId): Promise<void>;
 }
 
 export interface CommandOrigin {
@@ -119,9 +121,13 @@ export function buildLogCommand(
       return (origin) => ({ ...command, ...origin, ...own });
     }
     case "resume-invocation":
-      return withStatus(context, request.invocationId, (status) =>
-        buildResume(request, context, status),
-      );
+      return withStatus(context, request.invocationId, (status) => {
+        const isPausing = status.kind === "invoked" && status.isPausing === true;
+        const build = () => buildResume(request, context, status);
+        // An attempt outside steps would pin the call to its old deployment, or finish there.
+        if (!isPausing || request.deployment.kind === "keep") return build();
+        return context.awaitStepOrEnd(request.invocationId).then(build);
+      });
     case "restart-invocation":
       return withStatus(context, request.invocationId, (status) =>
         buildRestart(request, context, status),

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { buildLogCommand } from "#runtime/partition/rpc/build-command";
 import { stub } from "../../../stub.ts";
 
@@ -29,4 +29,19 @@ test.each([
   const build = await buildLogCommand(stub({ kind: "pause-invocation" }), stub(context));
 
   expect(typeof build === "function" && build(stub({}))).toMatchObject({ afterStep });
+});
+
+test.each([
+  [true, "latest", 1],
+  [true, "keep", 0],
+  [undefined, "latest", 0],
+])("a resume (pausing: %s) on the deployment %s waits %d times", async (isPausing, kind, waits) => {
+  const status = { kind: "invoked", isPausing, metadata: { target: { service: "Svc" } } };
+  const awaitStepOrEnd = vi.fn(async () => {});
+  const schema = { resolveHandler: () => ({}), latestRevision: () => undefined };
+
+  const request = { kind: "resume-invocation", deployment: { kind } };
+  await buildLogCommand(stub(request), stub({ read: () => status, schema, awaitStepOrEnd }));
+
+  expect(awaitStepOrEnd).toHaveBeenCalledTimes(waits);
 });
