@@ -10,7 +10,7 @@ import { eventually } from "#fixtures/eventually";
 import { perFile } from "#fixtures/per-file";
 import { exchange } from "#fixtures/webhooks";
 
-export const BUSY_STEPS = 20;
+const BUSY_STEPS = 20;
 const HOUR = { hours: 1 };
 const starts = perFile(new Map<string, number>());
 const gates = perFile(new Map<string, PromiseWithResolvers<void>>());
@@ -65,12 +65,19 @@ const shapes = {
   },
 };
 
-async function busy(context: restate.Context, name: string) {
+/** Returns a handler that takes short steps, and sleeps after each. */
+const stepEvery = (pauseMs: number) => async (context: restate.Context, name: string) => {
   for (let index = 0; index < BUSY_STEPS; index++) {
     await context.run(() => count(`${name} ${index}`));
-    await context.sleep(5);
+    await context.sleep(pauseMs);
   }
   return name;
+};
+
+/** Returns the steps of such a handler that have not started exactly once. */
+export function repeatsOf(name: string): string[] {
+  const steps = Array.from({ length: BUSY_STEPS }, (_, index) => `${name} ${index}`);
+  return steps.filter((each) => startsOf(each) !== 1);
 }
 
 const jobs = restate.service({
@@ -84,7 +91,8 @@ const jobs = restate.service({
       await context.run("next", () => count(`${name} next`));
       return name;
     },
-    busy,
+    busy: stepEvery(5),
+    drowsy: stepEvery(100),
     async saga(context: restate.Context, name: string) {
       await step(context, name).catch(() => undefined);
       for (const undo of ["first", "second"]) await context.run(undo, () => undefined);
@@ -123,7 +131,10 @@ const jobs = restate.service({
 });
 
 /** Without streams in both directions, steps do not run beside other waits. */
-const plain = restate.service({ name: "Plain", handlers: { awaited: shapes.awaited, busy } });
+const plain = restate.service({
+  name: "Plain",
+  handlers: { awaited: shapes.awaited, busy: stepEvery(5) },
+});
 
 /** Serves `Jobs` over HTTP/2 and `Plain` over HTTP/1.1. The returned function ends that. */
 export async function deployJobs(admin: string, host = "127.0.0.1"): Promise<() => void> {

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange } from "#fixtures/webhooks";
-import { BUSY_STEPS, begin, deployJobs, finish, resultOf, startsOf } from "./jobs.ts";
+import { begin, deployJobs, finish, repeatsOf, resultOf, startsOf } from "./jobs.ts";
 
 let node: NodeProcess;
 let undeploy: () => void;
@@ -98,6 +98,21 @@ test("a node that stops names its running steps, and lets them finish", async ()
   expect(node.log).not.toContain("Stopping although");
 });
 
+test("stops at any moment repeat no step of handlers that wake", async () => {
+  const names = Array.from({ length: 50 }, (_, index) => `woken-${index}`);
+  const sent = names.map((name) => exchange("POST", `${node.ingress}/Jobs/drowsy/send`, name));
+  const ids = (await Promise.all(sent)).map(({ json }) => json.invocationId);
+
+  for (let stops = 0; stops < 3; stops++) {
+    await sleep(200);
+    node.signal("SIGTERM");
+    await startAgain();
+  }
+
+  expect(await Promise.all(ids.map((id) => resultOf(node.ingress, id)))).toEqual(names);
+  expect(names.flatMap(repeatsOf)).toEqual([]);
+});
+
 test.each(["beside", "announced"])("a pause keeps the result of a step: %s", async (name) => {
   const id = await begin(node.ingress, `Jobs/${name}`, name);
 
@@ -134,10 +149,7 @@ test.each(["Jobs", "Plain"])("pauses at any moment repeat no short step of %s", 
   });
 
   expect(await Promise.all(results)).toEqual(names);
-  const steps = names.flatMap((name) =>
-    Array.from({ length: BUSY_STEPS }, (_, index) => `${name} ${index}`),
-  );
-  expect(steps.filter((step) => startsOf(step) !== 1)).toEqual([]);
+  expect(names.flatMap(repeatsOf)).toEqual([]);
 });
 
 test("compensations run through if a call is cancelled while its pause waits", async () => {

@@ -89,12 +89,13 @@ export class WindDown {
     this.#unknownUntilMs = endMs - timeoutMs / 2;
     for (const active of this.#options.invocations()) if (active.stream) this.noteDuration(active);
     this.#hold("slow");
-    let isInTime = await this.#awaitRunning(endMs);
+    let isInTime = await this.#awaitRunning(endMs, losesWork);
     await awaitPeers?.(endMs - 2 * SLOW_MS);
     this.#hold("all");
-    // Further rounds are for the attempts that have begun, or have woken, during the one before.
+    // An idle handler may wake and start a step, so it suspends too. Further rounds are for the
+    // handlers that have started a step after their grace period.
     const isInStep = ({ stream }: ActiveInvocation) => stream?.isInStep === true;
-    do isInTime &&= await this.#awaitRunning(endMs);
+    do isInTime &&= await this.#awaitRunning(endMs, ({ holdsSlot }) => holdsSlot);
     while (isInTime && this.#options.invocations().some(isInStep));
   }
 
@@ -106,17 +107,18 @@ export class WindDown {
   }
 
   /** Resolves with false if steps still run at `endMs`. */
-  async #awaitRunning(endMs: number): Promise<boolean> {
+  async #awaitRunning(endMs: number, counts: (active: ActiveInvocation) => boolean) {
     const { clock, scheduler, logger, graceMs } = this.#options;
     const startMs = clock.monotonicMs();
-    let busy = this.#options.invocations().filter(losesWork);
+    let busy = this.#options.invocations().filter(counts);
     const streams = new Map(busy.map((active) => [active, active.stream]));
     for (let [waitedMs, logAtMs] = [0, SLOW_MS]; ; waitedMs = clock.monotonicMs() - startMs) {
       const withholds = waitedMs >= WITHHOLD_AFTER_MS;
       for (const { stream } of busy) stream?.askToSuspend({ withholds });
       busy = busy.filter((active) => {
         const { stream } = active;
-        if (stream === undefined || stream !== streams.get(active)) return false;
+        if (stream === undefined) return active.phase === "starting" && waitedMs < graceMs;
+        if (stream !== (streams.get(active) ?? stream)) return false;
         return stream.isInStep || waitedMs < graceMs || stream.silentMs < SLOW_MS;
       });
       const leftMs = endMs - clock.monotonicMs();

@@ -1,3 +1,4 @@
+import { sleep } from "#async/sleep";
 import type { ProposeResult } from "#cluster";
 import type { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
@@ -44,8 +45,8 @@ export class LeaderRequests {
   readonly #awaitStepOrEnd = async (id: InvocationId) => {
     const { invoker, scheduler } = this.#options.services;
     for (let polls = 0; polls < PAUSE_POLLS_MAX; polls++) {
-      if (invoker.streamOf(id)?.isInStep !== false) return;
-      await new Promise<void>((resolve) => scheduler.after(PAUSE_POLL_MS, resolve));
+      if (invoker.streamOf(id)?.isInStep !== false && !this.#elsewhere.has(id)) return;
+      await sleep(scheduler, PAUSE_POLL_MS);
     }
   };
 

@@ -45,7 +45,7 @@ export interface CommandBuildContext {
   readonly triggers: { lastMs: number };
   /** Whether a node's invoker has an invocation in memory, or has reports of it on their way. */
   isInInvoker(id: InvocationId): boolean;
-  /** Waits while a handler runs outside steps, at most a little longer than a pause does. */
+  /** Waits while a handler may run outside steps, at most a little longer than a pause does. */
   awaitStepOrEnd(id: InvocationId): Promise<void>;
 }
 

@@ -7,7 +7,7 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { LambdaTransport, type Transport } from "#runtime/invoker/index";
 import { type DeployedHandler, resolveHandler } from "#runtime/schema/resolve";
 import { FakeNode } from "./fake-node.ts";
-import { END, output } from "./messages.ts";
+import { END, output, run } from "./messages.ts";
 
 const MINUTE_MS = 60_000;
 
@@ -98,6 +98,7 @@ describe("a deployment that answers each request once", () => {
       node.schema.options = resolveHandler(place, STANDARD_SCHEMA_DEFAULTS).options;
       const id = node.invoke();
       node.stream.head();
+      node.stream.send(run(1));
       node.pass(5 * MINUTE_MS);
       node.invoker.endAfterStep(id, 1);
       node.pass((minutes - 5) * MINUTE_MS);

@@ -1,5 +1,5 @@
 /** No attempt starts while the one before it may still run. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { type InvocationTarget, serviceInstanceKeyOf } from "#core/model/index";
 import type { TransportErrorCode } from "#runtime/invoker/transport/transport";
 import { FakeNode, OBJECT, SERVICE } from "../fake-node.ts";
@@ -180,14 +180,18 @@ describe("before a stop", () => {
     expect(kindsOf(node.events)).toEqual(["pin", "command", "run-completion", "suspend"]);
   });
 
-  test("those that wait are left alone, and nobody waits for them", async () => {
+  test("those that wait suspend too, since they could wake and start a step", async () => {
     const { node, first } = running();
     first.send(awaiting(17));
-
-    await node.invoker.windDown();
-
-    expect(first.isEnded).toBe(false);
     expect(node.invoker.busyHandlers(node.partitionId)).toEqual([]);
+
+    const over = node.invoker.windDown();
+    await vi.waitFor(() => expect(first.isEnded).toBe(true));
+    first.send(suspension({ awaitingOn: { waitingCompletions: [17] } }));
+    node.pass(10);
+    await over;
+
+    expect(node.events.at(-1)).toMatchObject({ kind: "suspend" });
   });
 
   test.each([

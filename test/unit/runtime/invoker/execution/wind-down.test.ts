@@ -135,7 +135,7 @@ test("slow handlers leave the queue first, and the others once no peer needs the
 });
 
 test.each<[number, Some<AttemptStream>, number, number]>([
-  [1, { isAwaiting: true }, 0, 0],
+  [1, { isAwaiting: true }, 50, 0],
   [1, {}, 100, 0],
   [1_000, {}, 120, 0],
   [1, { silentMs: 999 }, 200, 1],
@@ -164,6 +164,21 @@ test("a round ends with its attempts, and further ones wait for later steps", as
   }
 
   expect(result).toEqual({ tookMs: 30 });
+});
+
+test.each([
+  [20, 20],
+  [100, 50],
+])("an attempt that starts for %i ms holds up the last round for %i", async (startMs, tookMs) => {
+  const active = activeWith({ phase: "starting" });
+  const { stop, passSlowly } = start(active);
+  const result = stop(10_000);
+
+  await passSlowly(startMs - 10, 10);
+  active.phase = "over";
+  await passSlowly(10, 10);
+
+  expect(result).toEqual({ tookMs });
 });
 
 test("a stop withholds messages after five seconds", async () => {
