@@ -1,5 +1,6 @@
 /** No attempt starts while the one before it may still run. */
-import { describe, expect, test, vi } from "vitest";
+import { setImmediate as turn } from "node:timers/promises";
+import { describe, expect, test } from "vitest";
 import { type InvocationTarget, serviceInstanceKeyOf } from "#core/model/index";
 import type { TransportErrorCode } from "#runtime/invoker/transport/transport";
 import { FakeNode, OBJECT, SERVICE } from "../fake-node.ts";
@@ -186,7 +187,8 @@ describe("before a stop", () => {
     expect(node.invoker.busyHandlers(node.partitionId)).toEqual([]);
 
     const over = node.invoker.windDown();
-    await vi.waitFor(() => expect(first.isEnded).toBe(true));
+    await turn();
+    expect(first.isEnded).toBe(true);
     first.send(suspension({ awaitingOn: { waitingCompletions: [17] } }));
     node.pass(10);
     await over;
