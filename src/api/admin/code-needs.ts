@@ -37,9 +37,7 @@ interface Demand
     CodeDependents,
     "kind" | "service" | "handler" | "count" | "example" | "is_declared"
   > {
-  /**
-   * The deployment on which the call has recorded steps, or on which its first attempt is running.
-   */
+  /** The deployment on which the call has recorded steps, or on which its attempt is running. */
   readonly pinned?: DeploymentId | undefined;
   /** The service's type at the time when the call was accepted. */
   readonly type?: ServiceType | undefined;
@@ -127,14 +125,22 @@ async function findCalls(
   }
   const named = ids === undefined ? "" : `AND id IN ('${ids.join("', '")}')`;
   const ask = createRowQuery(introspection, signal);
-  return ask<Demand>(
-    "SELECT kind, service, handler, type, pinned, count(*) AS count, min(id) AS example FROM (" +
+  const groups = "kind, service, handler, type, pinned, attempted";
+  const rows = await ask<Demand & { readonly attempted: Demand["pinned"] }>(
+    `SELECT ${groups}, count(*) AS count, min(id) AS example FROM (` +
       "SELECT id, target_service_name AS service, target_handler_name AS handler, " +
-      "replace(target_service_ty, '_', '-') AS type, coalesce(pinned_deployment_id, " +
-      "CASE WHEN status = 'running' THEN last_attempt_deployment_id END) AS pinned, " +
+      "replace(target_service_ty, '_', '-') AS type, pinned_deployment_id AS pinned, " +
+      "CASE WHEN status = 'running' THEN last_attempt_deployment_id END AS attempted, " +
       "CASE WHEN journal_size > 1 THEN 'running' WHEN status = 'scheduled' THEN 'delayed' " +
       `ELSE 'queued' END AS kind FROM sys_invocation WHERE status <> 'completed' ${named}` +
-      ") AS calls GROUP BY kind, service, handler, type, pinned ORDER BY service, handler, kind",
+      `) AS calls GROUP BY ${groups} ORDER BY service, handler, kind`,
+  );
+  // A call that was moved during a step needs both deployments until that step ends.
+  return rows.flatMap(({ pinned, attempted, ...demand }) =>
+    [...new Set([pinned ?? attempted, attempted ?? pinned])].map((id) => ({
+      ...demand,
+      pinned: id,
+    })),
   );
 }
 

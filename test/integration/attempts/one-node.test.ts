@@ -138,17 +138,20 @@ test("a pause keeps the result of a step that starts just after it", async () =>
 
 test.each(["Jobs", "Plain"])("pauses at any moment repeat no short step of %s", async (service) => {
   const names = Array.from({ length: 50 }, (_, index) => `${service}-${index}`);
+  const statuses = new Set<number>();
 
   const results = names.map(async (name, index) => {
     const { json } = await exchange("POST", `${node.ingress}/${service}/busy/send`, name);
     await sleep(index * 4);
     const { status } = await operate(json.invocationId, "pause");
     if (status === 202) await whenIn(json.invocationId, "paused");
+    statuses.add(status);
     await operate(json.invocationId, "resume");
     return resultOf(node.ingress, json.invocationId);
   });
 
   expect(await Promise.all(results)).toEqual(names);
+  expect(statuses).toContain(202);
   expect(names.flatMap(repeatsOf)).toEqual([]);
 });
 
@@ -184,4 +187,21 @@ test("a call that is paused before its first step resumes on the latest code", a
 
   expect([(await resumed).status, await resultOf(node.ingress, id)]).toEqual([200, "moved"]);
   expect([(await rowOf(id))["pinned_deployment_id"], startsOf("moved next")]).toEqual([latest, 1]);
+});
+
+test("a deployment is not drained while it runs the step of a call that has moved", async () => {
+  onTestFinished(await deployJobs(node.admin));
+  const id = await begin(node.ingress, "Jobs/awaited", "leaving");
+  const old = (await rowOf(id))["pinned_deployment_id"];
+  onTestFinished(await deployJobs(node.admin));
+  const remove = () => exchange("DELETE", `${node.admin}/deployments/${old}?require_drained=true`);
+
+  await operate(id, "pause");
+  await operate(id, "resume?deployment=latest");
+  await eventually(async () => expect((await rowOf(id))["pinned_deployment_id"]).not.toBe(old));
+  expect((await remove()).json.message).toContain(`${old} is needed by`);
+  finish("leaving");
+
+  expect([await resultOf(node.ingress, id), startsOf("leaving")]).toEqual(["leaving", 1]);
+  await eventually(async () => expect((await remove()).status).toBe(202));
 });
