@@ -27,6 +27,8 @@ const [NOTICE_MS, SICK_MS] = [10_000, 30_000];
 /** Health names a call after its fifth loss. Its random waits add up to at most 98 s by then. */
 const NAMED_MS_MAX = 240_000;
 const INNOCENT_MS_MAX = 900_000;
+/** Each pause lasts longer than the steps of the short jobs. */
+const [PAUSES, PAUSED_MS] = [2, 6_000];
 
 /** Each finding is a sentence on something that is wrong. */
 type Findings = readonly string[];
@@ -108,6 +110,16 @@ export const FLEET_EVENTS: readonly DayEvent[] = [
       return aftermathOf("one call in each fleet crashes its worker", [judge()], stop);
     },
   },
+  {
+    name: "paused-calls",
+    isOfFleet: true,
+    prepare: startFleets,
+    async strike(scene) {
+      const stop = scene.bursts.steady(CHANGING, "jobOnce");
+      const checks = CHANGING.map((deployment) => pauseAndResume(scene, deployment));
+      return aftermathOf("an operator pauses all short jobs, and resumes them", checks, stop);
+    },
+  },
 ];
 
 /** The event goes on beside the day's second burst. Its users stop when all checks have ended. */
@@ -129,6 +141,21 @@ async function startFleets(site: Site): Promise<void> {
     const [first] = await site.deploy(fleet);
     for (let size = 1; size < FLEET_SIZE; size++) await site.replicate(first as Worker);
   }
+}
+
+/** The ledger is told of no crash, so no step may repeat. */
+async function pauseAndResume({ site }: Scene, { prefix }: Deployment): Promise<Findings> {
+  const handler = `${prefix}Shop/jobOnce`;
+  const findings: string[] = [];
+  for (let round = 0; round < PAUSES; round++) {
+    await sleep(WARM_UP_MS);
+    await site.operate(`invocations pause ${handler}`);
+    await sleep(PAUSED_MS);
+    const paused = await site.listPaused(handler);
+    if (paused.length === 0) findings.push(`no call of ${handler} is paused`);
+    await site.operate(`invocations resume ${handler}`);
+  }
+  return findings;
 }
 
 /** Their steps just fit into the deployment's shutdown timeout, whose default is 20 s. */

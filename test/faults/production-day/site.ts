@@ -321,13 +321,14 @@ export class Site {
     };
   }
 
-  /** Returns the ids of all paused calls. */
-  async listPaused(): Promise<readonly string[]> {
+  /** Returns the ids of the paused calls, of all handlers or of one. */
+  async listPaused(target = "%"): Promise<readonly string[]> {
+    const query = `SELECT id FROM sys_invocation WHERE status = 'paused' AND target LIKE '${target}'`;
     const json = "application/json";
     const answer = await fetch("http://stet:9070/query", {
       method: "POST",
       headers: { ...bearer(this.tokens?.admin), "content-type": json, accept: json },
-      body: JSON.stringify({ query: "SELECT id FROM sys_invocation WHERE status = 'paused'" }),
+      body: JSON.stringify({ query }),
     });
     if (!answer.ok) throw new Error(`The query has failed: ${await answer.text()}`);
     return ((await answer.json()) as { rows: { id: string }[] }).rows.map(({ id }) => id);
