@@ -119,6 +119,27 @@ test("steps that are older than three seconds outlive a freeze in which they end
   await cluster.waitUntilSettled();
 });
 
+test("a pause during a freeze keeps a step that is older than three seconds", async () => {
+  const frozen = await findLeader();
+  const [ingress, admin] = [ingressOf(after(frozen)), `http://${after(frozen).addresses.admin}`];
+  const id = await begin(ingress, "Jobs/awaited", "held");
+  await sleep(3_100);
+
+  cluster.freeze(frozen.index, "SIGSTOP");
+  await sleep(4_000);
+  const { status } = await exchange("PATCH", `${admin}/invocations/${id}/pause`);
+  cluster.freeze(frozen.index, "SIGCONT");
+  finish("held");
+  await eventually(async () => {
+    const { json } = await exchange("GET", `${admin}/stet/invocations/${id}`);
+    expect(json).toMatchObject({ state: "paused" });
+  });
+  await exchange("PATCH", `${admin}/invocations/${id}/resume`);
+
+  expect([status, await resultOf(ingress, id), startsOf("held")]).toEqual([202, "held", 1]);
+  await cluster.waitUntilSettled();
+});
+
 test("a thawed leader drops a request that has waited for its connection", async () => {
   const frozen = await findLeader();
   const worker = await serveLate(cluster.network.deploymentHost);

@@ -1,4 +1,3 @@
-import { sleep } from "#async/sleep";
 import type { ProposeResult } from "#cluster";
 import type { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
@@ -12,15 +11,12 @@ import { submitSignalAndCheckKey } from "../rpc/encrypt-request.ts";
 import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
 import type { AttemptsElsewhere } from "./attempts-elsewhere.ts";
+import { awaitStepOrEnd } from "./await-step-or-end.ts";
 import type { LeaderOptions } from "./leader-options.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { precompressCommand } from "./precompression.ts";
 import { LARGE_PROPOSAL_BYTES, type ProposalBacklog } from "./proposal-backlog.ts";
 import { proposalRefusalError, requestAbortedError } from "./refusals.ts";
-
-const PAUSE_POLL_MS = 50;
-/** These polls outlast the five seconds that a pause gives a handler outside steps. */
-const PAUSE_POLLS_MAX = 120;
 
 /** Describes the caller of a request that goes through the log. */
 interface RequestSource {
@@ -40,15 +36,8 @@ export class LeaderRequests {
   // `buildLogCommand` gets the following on every request. As fields, they are allocated once.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
-  readonly #isInInvoker = (id: InvocationId) =>
-    this.#backlog.holds(id) || this.#elsewhere.has(id) || this.#options.services.invoker.has(id);
-  readonly #awaitStepOrEnd = async (id: InvocationId) => {
-    const { invoker, scheduler } = this.#options.services;
-    for (let polls = 0; polls < PAUSE_POLLS_MAX; polls++) {
-      if (invoker.streamOf(id)?.isInStep !== false && !this.#elsewhere.has(id)) return;
-      await sleep(scheduler, PAUSE_POLL_MS);
-    }
-  };
+  readonly #awaitStepOrEnd = (id: InvocationId) =>
+    awaitStepOrEnd(id, this.#options.services, this.#elsewhere);
 
   constructor(options: LeaderOptions, backlog: ProposalBacklog, elsewhere: AttemptsElsewhere) {
     this.#options = options;
@@ -102,7 +91,6 @@ export class LeaderRequests {
       random: services.random,
       format: services.format(),
       triggers: this.#triggers,
-      isInInvoker: this.#isInInvoker,
       awaitStepOrEnd: this.#awaitStepOrEnd,
     });
     const waitMs = request.kind === "patch-state" ? request.waitMs : undefined;

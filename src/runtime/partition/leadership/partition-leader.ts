@@ -40,6 +40,7 @@ import { PausedServices, UnusedLimitGrants } from "./paused-services.ts";
 import { ProposalBacklog } from "./proposal-backlog.ts";
 import {
   type AttemptRecoveryContext,
+  completePause,
   recoverAttempts,
   startAttemptsLeftInStore,
 } from "./recover-attempts.ts";
@@ -410,9 +411,12 @@ export class PartitionLeader implements InvokerHost {
   }
 
   #carryOut(effect: Effect): void {
+    const { invoker } = this.#options.services;
     if (effect.kind === "reply") this.#requests.replies.answer(effect.requestId, effect.reply);
-    else if ("invocationId" in effect)
-      dispatchToInvoker(this.#options.services.invoker, this, effect);
+    else if (effect.kind === "end-after-step" && !invoker.has(effect.invocationId)) {
+      const recovery = this.#recoveryOf(() => false);
+      completePause(recovery, effect.invocationId).catch(recovery.onError);
+    } else if ("invocationId" in effect) dispatchToInvoker(invoker, this, effect);
     else assertPresent(this.#taskOfEffect.get(effect.kind), "a task takes it").onEffect?.(effect);
   }
 

@@ -98,6 +98,20 @@ export async function startAttemptsLeftInStore(recovery: AttemptRecoveryContext)
 }
 
 /**
+ * Completes the pause of an invocation that this node's invoker does not have in memory. It first
+ * waits until no earlier leader can have its attempt.
+ * @param recovery includes no service, since the pause may have been withdrawn by then
+ */
+export async function completePause(
+  recovery: AttemptRecoveryContext,
+  id: InvocationId,
+): Promise<void> {
+  const { elsewhere, isClosed } = recovery;
+  while (!isClosed() && (elsewhere.has(id) || elsewhere.isAwaited(id))) await elsewhere.nextRound();
+  if (!isClosed()) await handOver(recovery, id, {});
+}
+
+/**
  * Yields the running invocations, without those in the table of retries. It loads them by pages,
  * since each read waits for a turn of the event loop, which is long on a busy node.
  */
@@ -186,14 +200,13 @@ async function handOver(
   // An attempt that has just ended is still stored as running, until its report is applied.
   if (services.invoker.has(id) || stored === undefined || recovery.isClosed()) return;
   const { token, metadata, isPausing, pin, retry } = stored.status;
-  if (!recovery.includes(metadata.target.service)) return;
   if (isPausing === true) {
-    // A pause was requested for the end of the current step. That step ended with the old leader,
-    // so pause the invocation now.
+    // The pause waits for the end of an attempt, and none is left.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
     leader.report(id, token, [pause], metadata.target);
     return;
   }
+  if (!recovery.includes(metadata.target.service)) return;
   const [{ target }, { mustAsk, openSteps }] = [metadata, stored];
   const grant = recovery.unusedGrants.take(id, token) ?? stored.grant;
   const wait = grant === undefined ? { mustAsk, waitsForLimits: stored.waitsForLimits } : { grant };

@@ -43,8 +43,6 @@ export interface CommandBuildContext {
   readonly format: number;
   /** The timestamp that this leader assigned to the last request to trigger a schedule. */
   readonly triggers: { lastMs: number };
-  /** Whether a node's invoker has an invocation in memory, or has reports of it on their way. */
-  isInInvoker(id: InvocationId): boolean;
   /** Waits while a handler may run outside steps, at most a little longer than a pause does. */
   awaitStepOrEnd(id: InvocationId): Promise<void>;
 }
@@ -99,9 +97,10 @@ export function buildLogCommand(
       return (origin) => ({ kind, invocationId, ...origin });
     }
     case "pause-invocation": {
-      const status = context.read((state) => state.invocations.get(request.invocationId));
-      const build = (found: Awaited<typeof status>) => buildPause(request, context, found);
-      return status instanceof Promise ? status.then(build) : build(status);
+      // A step may start before the pause is applied, so each pause waits for the attempt's end.
+      const { kind, invocationId } = request;
+      const afterStep = formatAllows(context.format, "pauses-after-steps") || undefined;
+      return (origin) => ({ kind, invocationId, afterStep, ...origin });
     }
     case "attempt-event":
     case "ingest":
@@ -156,22 +155,6 @@ function withStatus(
   const buildIfFound = (found: InvocationStatus | undefined): ReturnType<typeof build> =>
     found === undefined ? { reply: { kind: "not-found" } } : build(found);
   return status instanceof Promise ? status.then(buildIfFound) : buildIfFound(status);
-}
-
-/**
- * A step may start before the pause is applied, so the invoker ends the attempt. The exception is a
- * call that waits in the store for a slot or a limit, since its pause would wait for that too.
- */
-function buildPause(
-  { kind, invocationId }: LoggedRequest & { readonly kind: "pause-invocation" },
-  context: CommandBuildContext,
-  status: InvocationStatus | undefined,
-): BuiltCommand {
-  const isDue = status?.kind === "invoked" && status.retry?.isQueued !== true;
-  const waitsInStore = isDue && !context.isInInvoker(invocationId);
-  const knowsSteps = formatAllows(context.format, "pauses-after-steps");
-  const afterStep = knowsSteps && !waitsInStore ? true : undefined;
-  return (origin) => ({ kind, invocationId, afterStep, ...origin });
 }
 
 function buildResume(

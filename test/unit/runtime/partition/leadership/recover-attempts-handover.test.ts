@@ -6,6 +6,7 @@ import { START_MS, TestPartition } from "#fixtures/partition";
 import { invoke, local, PIN, queuedFailure, run } from "#fixtures/partition-commands";
 import {
   type AttemptRecoveryContext,
+  completePause,
   recoverAttempts,
   startAttemptsLeftInStore,
 } from "#runtime/partition/leadership/recover-attempts";
@@ -58,7 +59,7 @@ async function lead(events: readonly AttemptEvent[], given = {}) {
       encryption: () => node.encryption,
     },
     store: partition.store,
-    leader: { isLimited: () => node.isLimited },
+    leader: { isLimited: () => node.isLimited, report: vi.fn() },
     elsewhere: {
       whenKnown: vi.fn(),
       has: () => node.isListed,
@@ -267,4 +268,24 @@ test("recovery reads nothing before the peers have answered", async () => {
   await pass(1_000);
 
   expect(started()).toEqual([]);
+});
+
+test.each([
+  [{}, 1, 1],
+  [{ isListed: true }, 0, 1],
+  [{ awaitedStepMs: 3_000 }, 0, 1],
+  [{ isInInvoker: true }, 0, 0],
+  [{ isClosed: true, isListed: true }, 0, 0],
+])("a pause is complete once no attempt can be left: %j", async (given, atOnce, later) => {
+  const { recovery, node, partition, started, pass } = await lead(STEP, given);
+  await partition.apply(stub({ kind: "pause-invocation", invocationId: id, afterStep: true }));
+
+  void completePause({ ...recovery, includes: () => false }, id);
+  await pass(100);
+  expect(recovery.leader.report).toHaveBeenCalledTimes(atOnce);
+  Object.assign(node, { isListed: false, awaitedStepMs: undefined });
+  await pass(50);
+
+  expect(recovery.leader.report).toHaveBeenCalledTimes(later);
+  expect([started(), vi.getTimerCount()]).toEqual([[], 0]);
 });

@@ -19,19 +19,6 @@ test.each([
 );
 
 test.each([
-  ["runs", true, { kind: "invoked" }, true],
-  ["is suspended, and may wake", true, { kind: "suspended" }, false],
-  ["has a queued retry", true, { kind: "invoked", retry: { isQueued: true } }, false],
-  ["waits in the store for a slot", undefined, { kind: "invoked" }, false],
-])("the pause of a call that %s waits for steps: %s", async (_, afterStep, status, isInInvoker) => {
-  const context = { format: 8, read: async () => status, isInInvoker: () => isInInvoker };
-
-  const build = await buildLogCommand(stub({ kind: "pause-invocation" }), stub(context));
-
-  expect(typeof build === "function" && build(stub({}))).toMatchObject({ afterStep });
-});
-
-test.each([
   [true, "latest", 1],
   [true, "keep", 0],
   [undefined, "latest", 0],
