@@ -8,8 +8,7 @@
 import { errorMessage } from "#base/error-message";
 import type { InvocationMove, MoveOutcome } from "#core/api-types/releases";
 import type { InvocationId } from "#core/model/index";
-import { INVOKER_LIMITS } from "#runtime/invoker/index";
-import type { DeploymentChoice } from "#runtime/partition/index";
+import { type DeploymentChoice, IDLE_PAUSE_MS_MAX } from "#runtime/partition/index";
 import type { QueryRows, ReplayedCall } from "#runtime/replay-check/index";
 import type { DiscoveredDeployment, StoredDeployment } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
@@ -24,7 +23,7 @@ import { checkReplay } from "./replay-check.ts";
 import type { RouteRequest } from "./route.ts";
 
 /** The maximum time to wait for a step to end. It outlasts a handler that hangs outside steps. */
-const PAUSE_MS_MAX = INVOKER_LIMITS.drainTimeoutMs + 2_000;
+const PAUSE_MS_MAX = IDLE_PAUSE_MS_MAX + 1_000;
 const POLL_MS = 100;
 
 interface MoveOptions {

@@ -48,6 +48,7 @@ export {
   readJournalOutline,
   readJournalPages,
 } from "./inspection/journal-steps.ts";
+export { IDLE_PAUSE_MS_MAX } from "./leadership/await-step-or-end.ts";
 export { readOpenSteps } from "./leadership/open-steps.ts";
 export {
   BudgetReader,

@@ -6,7 +6,7 @@ import type { LeaderServices } from "./leader-services.ts";
 
 const POLL_MS = 50;
 /** This outlasts the time that a pause gives a handler outside steps. */
-const WAIT_MS_MAX = INVOKER_LIMITS.drainTimeoutMs + 1_000;
+export const IDLE_PAUSE_MS_MAX = INVOKER_LIMITS.drainTimeoutMs + 1_000;
 
 /** Waits while an invocation's handler may run outside steps, here or for an earlier leader. */
 export async function awaitStepOrEnd(
@@ -14,7 +14,7 @@ export async function awaitStepOrEnd(
   { invoker, scheduler }: Pick<LeaderServices, "invoker" | "scheduler">,
   elsewhere: AttemptsElsewhere,
 ): Promise<void> {
-  for (let waitedMs = 0; waitedMs < WAIT_MS_MAX; waitedMs += POLL_MS) {
+  for (let waitedMs = 0; waitedMs < IDLE_PAUSE_MS_MAX; waitedMs += POLL_MS) {
     if (invoker.streamOf(id)?.isInStep !== false && !elsewhere.has(id)) return;
     await sleep(scheduler, POLL_MS);
   }
