@@ -41,6 +41,8 @@ export class AttemptReports {
   #sequence = 0;
   #unnumberedCount = 0;
   #waitingCount = 0;
+  /** The token of each pause that is reported, and not yet applied. */
+  readonly #pauses = new Map<InvocationId, HandoverToken>();
   /** Takes the reports once the leadership has ended, unless its attempts end with it. */
   #carried: CarriedAttempts | undefined;
 
@@ -85,10 +87,18 @@ export class AttemptReports {
       return;
     }
     if (command.sequence === undefined) this.#unnumberedCount++;
+    const isPause = reported[0]?.kind === "pause";
+    if (isPause) this.#pauses.set(invocationId, token);
     this.#propose(command, () => {
       if (command.sequence === undefined) this.#unnumberedCount--;
+      if (isPause && this.hasPause(invocationId, token)) this.#pauses.delete(invocationId);
       invoker.reportApplied(invocationId, token);
     });
+  }
+
+  /** True while a pause is on its way. It ends any attempt under this token, even if withdrawn. */
+  hasPause(id: InvocationId, token: HandoverToken): boolean {
+    return this.#pauses.get(id) === token;
   }
 
   isInherited({ token, leadership }: InvokedStatus): boolean {

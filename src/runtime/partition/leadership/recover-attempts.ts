@@ -29,7 +29,7 @@ export interface AttemptRecoveryContext {
   readonly store: PartitionStore;
   readonly unusedGrants: UnusedLimitGrants;
   readonly elsewhere: AttemptsElsewhere;
-  readonly reports: Pick<AttemptReports, "isInherited" | "fence">;
+  readonly reports: Pick<AttemptReports, "isInherited" | "hasPause" | "fence">;
   /** The invocations with a step that a node may still run, if it does not answer. */
   readonly doubtful: Set<InvocationId>;
   /** The invocations that start when the attempt of an earlier leader is over. */
@@ -200,6 +200,7 @@ async function handOver(
   // An attempt that has just ended is still stored as running, until its report is applied.
   if (services.invoker.has(id) || stored === undefined || recovery.isClosed()) return;
   const { token, metadata, isPausing, pin, retry } = stored.status;
+  if (reports.hasPause(id, token)) return;
   if (isPausing === true) {
     // The pause waits for the end of an attempt, and none is left.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;

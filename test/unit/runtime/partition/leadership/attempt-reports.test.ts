@@ -175,3 +175,17 @@ test("a leader's own call needs no fence", () => {
 test("a request to the limits is no part of an attempt", () => {
   expect([ASK, PIN].map((event) => isOfAttempt(stub({ events: [event] })))).toEqual([false, true]);
 });
+
+test("a pause is on its way under its token, until its own report is applied", () => {
+  const { reports, report, applyNext } = lead();
+  const pause = (token: number) => reports.report(id, token, [stub({ kind: "pause" })], stub({}));
+  const tokens = () => [3, 4].filter((token) => reports.hasPause(id, token));
+
+  const acts = [report, () => pause(3), applyNext, () => pause(4), applyNext, applyNext];
+  const seen = acts.map((act) => {
+    act();
+    return tokens();
+  });
+
+  expect(seen).toEqual([[], [3], [3], [4], [4], []]);
+});

@@ -34,6 +34,7 @@ async function lead(events: readonly AttemptEvent[], given = {}) {
     isLimited: false,
     isInherited: true,
     isInInvoker: false,
+    hasPause: false,
     wantsMore: true,
     grant: undefined,
     encryption: undefined,
@@ -67,7 +68,7 @@ async function lead(events: readonly AttemptEvent[], given = {}) {
       isAwaited: () => node.awaitedStepMs !== undefined,
       nextRound: () => new Promise<void>((done) => time.after(50, done)),
     },
-    reports: { isInherited: () => node.isInherited, fence },
+    reports: { isInherited: () => node.isInherited, hasPause: () => node.hasPause, fence },
     unusedGrants: { take: () => node.grant },
     doubtful: new Set(),
     deferred: new Set(),
@@ -288,4 +289,12 @@ test.each([
 
   expect(recovery.leader.report).toHaveBeenCalledTimes(later);
   expect([started(), vi.getTimerCount()]).toEqual([[], 0]);
+});
+
+test("no attempt starts while the report of a withdrawn pause is on its way", async () => {
+  const { scan, started } = await lead(STEP, { hasPause: true });
+
+  await scan();
+
+  expect(started()).toEqual([]);
 });

@@ -52,6 +52,7 @@ function lead(answers: Map<number, BusyHandlers>) {
     ...{ services, elsewhere, doubtful: new Set(), deferred: new Set() },
     ...{ includes: () => true, isClosed: () => isClosed },
     leader: { partitionId: 0, isLimited: () => false },
+    reports: { hasPause: () => false },
     unusedGrants: { take: () => undefined },
     store: {
       trim: () => undefined,
