@@ -27,8 +27,9 @@ const [NOTICE_MS, SICK_MS] = [10_000, 30_000];
 /** Health names a call after its fifth loss. Its random waits add up to at most 98 s by then. */
 const NAMED_MS_MAX = 240_000;
 const INNOCENT_MS_MAX = 900_000;
-/** Each pause lasts longer than the steps of the short jobs. */
-const [PAUSES, PAUSED_MS] = [2, 6_000];
+const PAUSING_MS_MAX = 90_000;
+/** A command says this of each call that has ended since it was listed. */
+const HAS_ENDED = /^inv_\w+: .* is (?:not running|completed), cannot be/;
 
 /** Each finding is a sentence on something that is wrong. */
 type Findings = readonly string[];
@@ -117,7 +118,7 @@ export const FLEET_EVENTS: readonly DayEvent[] = [
     async strike(scene) {
       const stop = scene.bursts.steady(CHANGING, "jobOnce");
       const checks = CHANGING.map((deployment) => pauseAndResume(scene, deployment));
-      return aftermathOf("an operator pauses all short jobs, and resumes them", checks, stop);
+      return aftermathOf("an operator pauses all jobs, and resumes them", checks, stop);
     },
   },
 ];
@@ -144,18 +145,22 @@ async function startFleets(site: Site): Promise<void> {
 }
 
 /** The ledger is told of no crash, so no step may repeat. */
-async function pauseAndResume({ site }: Scene, { prefix }: Deployment): Promise<Findings> {
-  const handler = `${prefix}Shop/jobOnce`;
+async function pauseAndResume({ site, bursts }: Scene, deployment: Deployment): Promise<Findings> {
+  const handler = `${deployment.prefix}Shop/jobOnce`;
   const findings: string[] = [];
-  for (let round = 0; round < PAUSES; round++) {
-    await sleep(WARM_UP_MS);
-    await site.operate(`invocations pause ${handler}`);
-    await sleep(PAUSED_MS);
-    const paused = await site.listPaused(handler);
-    if (paused.length === 0) findings.push(`no call of ${handler} is paused`);
-    await site.operate(`invocations resume ${handler}`);
-  }
-  return findings;
+  const operate = async (verb: string): Promise<void> => {
+    const { isOk, stderr } = await site.stet("invocations", verb, handler, "--yes");
+    const lines = isOk ? [] : stderr.trim().split("\n");
+    findings.push(...lines.filter((line) => !HAS_ENDED.test(line)));
+  };
+  const pause = async () => {
+    await operate("pause");
+    return (await site.listPaused(handler)).length === 0 && `no call of ${handler} is paused`;
+  };
+  await bursts.jobs([deployment], 40, "jobOnce");
+  const none = await poll(pause, { pauseMs: 2_000, timeoutMs: PAUSING_MS_MAX });
+  await operate("resume");
+  return none === false ? findings : [none, ...findings];
 }
 
 /** Their steps just fit into the deployment's shutdown timeout, whose default is 20 s. */
