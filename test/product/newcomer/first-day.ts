@@ -27,13 +27,16 @@ async function callAsShown({ output }: StetProcess): Promise<void> {
 async function callThatSleeps(): Promise<() => Promise<string>> {
   const headers = { "content-type": "application/json", accept: "application/json" };
   const request = { method: "POST", headers, body: '"Ada"' };
+  const ask = async (query: string) => {
+    const response = await fetch(`${ADMIN}/query`, { ...request, body: JSON.stringify({ query }) });
+    return ((await response.json()) as { readonly rows: readonly unknown[] }).rows;
+  };
+  // The first query starts the query process, which can take longer than the call sleeps.
+  await ask("SELECT count(*) FROM sys_journal");
   const sent = await fetch(`${INGRESS}/Greeter/greet/send`, request);
   const { invocationId: id } = (await sent.json()) as { readonly invocationId: string };
   const query = `SELECT 1 FROM sys_journal WHERE id = '${id}' AND entry_type = 'Command: Sleep'`;
-  for (let rows: readonly unknown[] = []; rows.length === 0; await sleep(LOOK_MS)) {
-    const response = await fetch(`${ADMIN}/query`, { ...request, body: JSON.stringify({ query }) });
-    ({ rows } = (await response.json()) as { readonly rows: readonly unknown[] });
-  }
+  while ((await ask(query)).length === 0) await sleep(LOOK_MS);
   return async () => await (await fetch(`${INGRESS}/restate/invocation/${id}/attach`)).text();
 }
 
