@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
 import { decodeRecord } from "#core/records/command-codec";
+import { eventually } from "#fixtures/eventually";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 
@@ -61,4 +62,25 @@ test("the next leader starts nothing, and completes the pause", async () => {
   });
 
   expect(cluster.node(2).invoker.status(id)).toBeUndefined();
+});
+
+test.each([
+  ["the invoker has", false],
+  ["waits in the store", true],
+])("the pause of a call without a step is completed, if it is one that %s", async (_, isStored) => {
+  const id = idIn(0, "idle");
+  const content = request(id, { target: target({ handler: "hold" }) });
+  const { host, invoker } = cluster.node(1);
+  await host.request(id, {
+    kind: "append-invocation",
+    request: content,
+    mode: "send",
+    fresh: true,
+  });
+  await invoker.whenRunning(id);
+  if (isStored) invoker.abort(id);
+
+  await host.request(id, { kind: "pause-invocation", invocationId: id });
+
+  await eventually(async () => expect(await statusOf(1, id)).toBe("paused"));
 });

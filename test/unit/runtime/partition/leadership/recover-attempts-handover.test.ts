@@ -298,3 +298,13 @@ test("no attempt starts while the report of a withdrawn pause is on its way", as
 
   expect(started()).toEqual([]);
 });
+
+test("a pause that was withdrawn starts nothing, and none outlasts its leader", async () => {
+  const { recovery, node, started } = await lead(STEP);
+
+  await completePause({ ...recovery, includes: () => false }, id);
+  Object.assign(node, { isClosed: true, isListed: true });
+  void completePause(recovery, id);
+
+  expect([started(), vi.getTimerCount()]).toEqual([[], 0]);
+});
