@@ -14,6 +14,7 @@ import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "#fixtures/usage-error";
 import packageDescription from "../../../package.json" with { type: "json" };
 import { findMissing } from "./coverage.ts";
+import { recordEndUsers } from "./end-users/record-end-users.ts";
 import type { StoredRow, StoredRows } from "./fixture.ts";
 import { packFixture } from "./fixture.ts";
 import { recordLibraries } from "./libraries/record-libraries.ts";
@@ -28,8 +29,8 @@ const USAGE = `Usage: make replay-record VERSION=<number>
 Writes test/simulation/stored-data/fixtures/v<number>: the log and the rows that this build
 makes of a fixed story, the data directory of a node that was killed while things were under
 way, a folder of backups with a signed link and a token for a stream, one with destroyed
-keys, a directory with running calls of both libraries, and one of a node whose workers are down
-or crash.
+keys, a directory with running calls of both libraries, one of a node whose workers are down
+or crash, and one with the calls of end users.
 `;
 /** Share of the log after which the store is recorded on the way. */
 const HALFWAY = 0.6;
@@ -70,6 +71,7 @@ async function record(name: string): Promise<void> {
   const keys = await recordKeys();
   const libraries = await recordLibraries();
   const outage = await recordOutage();
+  const users = await recordEndUsers();
   const writeJson = (file: string, value: object) =>
     writeFileSync(join(folder, file), `${JSON.stringify(value, undefined, 2)}\n`);
   mkdirSync(folder, { recursive: true });
@@ -82,6 +84,8 @@ async function record(name: string): Promise<void> {
   writeJson("library-facts.json", libraries.facts);
   writeFileSync(join(folder, "outage.json.gz"), outage.packed);
   writeJson("outage-facts.json", outage.facts);
+  writeFileSync(join(folder, "users.json.gz"), users.packed);
+  writeJson("user-facts.json", users.facts);
   const sizes = `${lived.records.length} records, directory of ${packed.length} bytes packed`;
   process.stdout.write(`${folder}: ${sizes}\n`);
 }

@@ -18,6 +18,8 @@ export interface StartOptions {
 
 /** A running server; `kill` it. */
 export class ServerProcess {
+  /** Requests to the admin API have these headers. */
+  adminHeaders: Record<string, string> = {};
   readonly #node: NodeProcess;
 
   private constructor(node: NodeProcess) {
@@ -39,6 +41,10 @@ export class ServerProcess {
       ...others,
     });
     return new ServerProcess(node);
+  }
+
+  get ingress(): string {
+    return this.#node.ingress;
   }
 
   /** Ends it as a crash does. */
@@ -66,13 +72,13 @@ export class ServerProcess {
   }
 
   /** Asks the ingress without sending anything. */
-  get(path: string): Promise<unknown> {
-    return send(`${this.#node.ingress}/${path}`, { method: "GET" });
+  get(path: string, headers: Record<string, string> = {}): Promise<unknown> {
+    return send(`${this.#node.ingress}/${path}`, { method: "GET", headers });
   }
 
   /** A request to the admin API. */
   manage(method: string, path: string, body?: unknown): Promise<unknown> {
-    return send(`${this.#node.admin}/${path}`, { method, body });
+    return send(`${this.#node.admin}/${path}`, { method, body, headers: this.adminHeaders });
   }
 
   /** Runs a command against it. */
