@@ -91,6 +91,11 @@ const jobs = restate.service({
       await context.run("next", () => count(`${name} next`));
       return name;
     },
+    /** A long step overlaps its others, so it never suspends by itself. */
+    async overlapping(context: restate.Context, name: string) {
+      await Promise.all([shapes.awaited(context, name), step(context, `${name} long`)]);
+      return name;
+    },
     busy: stepEvery(5),
     drowsy: stepEvery(100),
     async saga(context: restate.Context, name: string) {

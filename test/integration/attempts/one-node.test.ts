@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { exchange } from "#fixtures/webhooks";
-import { begin, deployJobs, finish, repeatsOf, resultOf, startsOf } from "./jobs.ts";
+import { begin, deployJobs, finish, repeatsOf, resultOf, startsOf, whenStarted } from "./jobs.ts";
 
 let node: NodeProcess;
 let undeploy: () => void;
@@ -204,4 +204,21 @@ test("a deployment is not drained while it runs the step of a call that has move
 
   expect([await resultOf(node.ingress, id), startsOf("leaving")]).toEqual(["leaving", 1]);
   await eventually(async () => expect((await remove()).status).toBe(202));
+});
+
+test("a call that moves during overlapping steps starts no more on its old deployment", async () => {
+  onTestFinished(await deployJobs(node.admin));
+  const id = await begin(node.ingress, "Jobs/overlapping", "pool");
+  await whenStarted("pool long");
+  onTestFinished(await deployJobs(node.admin));
+
+  await operate(id, "pause");
+  await operate(id, "resume?deployment=latest");
+  finish("pool");
+  await sleep(1_000);
+  expect(startsOf("pool next")).toBe(0);
+  finish("pool long");
+
+  expect(await resultOf(node.ingress, id)).toBe("pool");
+  expect(["pool", "pool long", "pool next"].map(startsOf)).toEqual([1, 1, 1]);
 });

@@ -1,18 +1,27 @@
 import { expect, test } from "vitest";
 import { TestPartition } from "#fixtures/partition";
-import { invoke, local } from "#fixtures/partition-commands";
+import { invoke, local, PIN } from "#fixtures/partition-commands";
 
-test("the invoker hears of a resume that withdraws a pause", async () => {
+const MOVE = {
+  kind: "move",
+  deploymentId: "dp_other",
+  minProtocolVersion: 5,
+  maxProtocolVersion: 7,
+  lenient: false,
+} as const;
+
+test.each([
+  ["lets the handler start more steps", { kind: "keep" }, ["retry-now"]],
+  ["lets the handler start none, if it moves the call", MOVE, []],
+] as const)("a resume that withdraws a pause %s", async (_, pinChange, kinds) => {
   const [partition, invocationId] = [await TestPartition.open(), local("a")];
   const operation = { invocationId, requestId: undefined };
   await partition.apply(invoke(invocationId));
+  await partition.attempt(invocationId, PIN);
   await partition.apply({ kind: "pause-invocation", ...operation, afterStep: true });
 
-  const effects = await partition.apply({
-    kind: "resume-invocation",
-    ...operation,
-    pinChange: { kind: "keep" },
-  });
+  const effects = await partition.apply({ kind: "resume-invocation", ...operation, pinChange });
 
-  expect(effects).toEqual([{ kind: "retry-now", invocationId }]);
+  expect(effects).toEqual(kinds.map((kind) => ({ kind, invocationId })));
+  expect(await partition.invocation(invocationId)).not.toMatchObject({ isPausing: true });
 });
