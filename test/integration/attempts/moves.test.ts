@@ -91,6 +91,24 @@ test("a step of the former leader shows as running, and gets a cancellation", as
   expect(startsOf("cancelled")).toBe(1);
 });
 
+test("a deployment is not drained while a former leader runs a moved call's step", async () => {
+  const former = await findLeader();
+  const admin = `http://${after(former).addresses.admin}`;
+  const old = (await exchange("GET", `${admin}/services/Jobs`)).json.deployment_id;
+  const remove = () => exchange("DELETE", `${admin}/deployments/${old}?require_drained=true`);
+  const id = await begin(ingressOf(former), "Jobs/awaited", "left");
+  cluster.onClose(await deployJobs(admin, cluster.network.deploymentHost));
+  await moveTo(after(former));
+
+  await exchange("PATCH", `${admin}/invocations/${id}/pause`);
+  const moved = await exchange("PATCH", `${admin}/invocations/${id}/resume?deployment=latest`);
+
+  expect([moved.status, (await remove()).status]).toEqual([200, 409]);
+  finish("left");
+  expect([await resultOf(ingressOf(former), id), startsOf("left")]).toEqual(["left", 1]);
+  await eventually(async () => expect((await remove()).status).toBe(202));
+});
+
 test("a leader that gets SIGTERM hands over at once, and ends after its steps", async () => {
   const former = await findLeader();
   const check = await beginAll("stopped", after(former));

@@ -1,5 +1,10 @@
 import type { Scheduler } from "#base/clock";
-import { type InvocationId, isExclusive, serviceInstanceKeyOf } from "#core/model/index";
+import {
+  type DeploymentId,
+  type InvocationId,
+  isExclusive,
+  serviceInstanceKeyOf,
+} from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvocationAttemptStatus } from "../invoker-contract.ts";
 import type { TrackedInvocation } from "../node-invoker.ts";
@@ -12,21 +17,24 @@ import { type HeldLock, LocksElsewhere } from "./locks-elsewhere.ts";
  */
 const WITHHOLD_AFTER_MS = 10 * 60_000;
 
-/** The status of an attempt that runs on another node, which alone knows the details. */
-const RUNS_ELSEWHERE: InvocationAttemptStatus = {
-  phase: "running",
-  retryCount: 1,
-  lastStartAtMs: undefined,
-  nextRetryAtMs: undefined,
-  lastAttemptDeploymentId: undefined,
-  lastAttemptServer: undefined,
-  lastFailure: undefined,
-  lastAwaitingOn: undefined,
-};
+/** Returns the status of an attempt that runs on another node, which alone knows the details. */
+function runningElsewhere(deploymentId: DeploymentId | undefined): InvocationAttemptStatus {
+  return {
+    phase: "running",
+    retryCount: 1,
+    lastStartAtMs: undefined,
+    nextRetryAtMs: undefined,
+    lastAttemptDeploymentId: deploymentId,
+    lastAttemptServer: undefined,
+    lastFailure: undefined,
+    lastAwaitingOn: undefined,
+  };
+}
 
 /** What the other nodes run for a partition that this node leads. */
 export interface WorkElsewhere {
-  readonly ids: readonly InvocationId[];
+  /** The deployment of each attempt, which is not drained while that runs. */
+  readonly attempts: ReadonlyMap<InvocationId, DeploymentId | undefined>;
   readonly locks: readonly HeldLock[];
 }
 
@@ -43,7 +51,7 @@ export type CarriedStreamsView = Pick<
 export class CarriedStreams {
   readonly #scheduler: Scheduler;
   readonly #here = new Map<InvocationId, ActiveInvocation>();
-  readonly #elsewhere = new Map<number, ReadonlySet<InvocationId>>();
+  readonly #elsewhere = new Map<number, WorkElsewhere["attempts"]>();
   readonly #locks = new Map<number, LocksElsewhere>();
   readonly #abandoned: AbandonedAttempts;
 
@@ -98,7 +106,7 @@ export class CarriedStreams {
     }
     this.#locks.set(partitionId, locks);
     if (work === "unknown") return;
-    this.#elsewhere.set(partitionId, new Set(work.ids));
+    this.#elsewhere.set(partitionId, work.attempts);
     locks.update(work.locks);
   }
 
@@ -119,14 +127,19 @@ export class CarriedStreams {
 
   /** Lists the attempts that other nodes run for the partitions that this node leads. */
   listElsewhere(): TrackedInvocation[] {
-    const status = () => RUNS_ELSEWHERE;
-    return [...this.#elsewhere].flatMap(([partitionId, ids]) =>
-      [...ids].map((invocationId) => ({ invocationId, partitionId, status })),
+    return [...this.#elsewhere].flatMap(([partitionId, attempts]) =>
+      [...attempts].map(([invocationId, deploymentId]) => ({
+        invocationId,
+        partitionId,
+        status: () => runningElsewhere(deploymentId),
+      })),
     );
   }
 
   statusElsewhere(id: InvocationId): InvocationAttemptStatus | undefined {
-    for (const ids of this.#elsewhere.values()) if (ids.has(id)) return RUNS_ELSEWHERE;
+    for (const attempts of this.#elsewhere.values()) {
+      if (attempts.has(id)) return runningElsewhere(attempts.get(id));
+    }
     return undefined;
   }
 }

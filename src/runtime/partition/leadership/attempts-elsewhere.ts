@@ -97,12 +97,16 @@ export class AttemptsElsewhere {
       if (this.#isClosed) return;
       if (isSure || this.#ids !== undefined || waitedMs >= FIRST_ANSWER_MS_MAX) {
         const answers = [...this.#answers.values()];
-        const carried = answers.flatMap((answer) => answer.carried);
+        const attempts = new Map(
+          answers.flatMap(({ carried, deployments }) =>
+            carried.map((id) => [id, deployments?.[id]]),
+          ),
+        );
         const abandoned = waitedMs < ABANDONED_MS ? answers.flatMap(({ ids }) => ids) : [];
-        this.#ids = new Set([...carried, ...abandoned]);
+        this.#ids = new Set([...attempts.keys(), ...abandoned]);
         const locks = answers.flatMap((answer) => answer.locks);
         const isOver = this.isEmpty && locks.length === 0 && this.#awaited.size === 0;
-        invoker.carried.setElsewhere(this.#partitionId, isOver ? "none" : { ids: carried, locks });
+        invoker.carried.setElsewhere(this.#partitionId, isOver ? "none" : { attempts, locks });
         this.#endRound();
         if (isOver) break;
       }

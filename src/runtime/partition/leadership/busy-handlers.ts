@@ -2,7 +2,7 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#cluster";
-import type { InvocationId } from "#core/model/index";
+import type { DeploymentId, InvocationId } from "#core/model/index";
 import type { HeldLock, NodeInvoker } from "#runtime/invoker/index";
 
 const BUSY_SERVICE = "partition.busy-handlers";
@@ -14,6 +14,8 @@ export interface BusyHandlers {
   readonly ids: readonly InvocationId[];
   /** The invocations whose attempts the node lets finish. */
   readonly carried: readonly InvocationId[];
+  /** The deployment of each carried attempt. Nodes before version 0.7.0 name none. */
+  readonly deployments?: Readonly<Record<InvocationId, DeploymentId | undefined>> | undefined;
   /** The keys that the handlers of both kinds have locked. */
   readonly locks: readonly HeldLock[];
   /** True if the node does not know yet that it no longer leads. */
@@ -37,7 +39,10 @@ export function serveBusyHandlers(
     const ids = invoker.busyHandlers(partitionId);
     const isLeading = replicaOf(partitionId)?.isLeader === true;
     const [carried, locks] = [carriedOf(partitionId), invoker.carried.locksOf(partitionId)];
-    return encodeJson({ ids, carried, locks, isLeading } satisfies BusyHandlers);
+    const deployments = Object.fromEntries(
+      carried.map((id) => [id, invoker.status(id)?.lastAttemptDeploymentId]),
+    );
+    return encodeJson({ ids, carried, deployments, locks, isLeading } satisfies BusyHandlers);
   });
   return async (node, partitionId) =>
     node === nodeId
@@ -56,8 +61,9 @@ async function queryBusyHandlers(
   try {
     const answer = await calls.call(target, request, { timeoutMs: ANSWER_MS_MAX });
     // Nodes before version 0.6.0 send only `ids`, and carry nothing.
-    const { ids, carried = [], locks = [], isLeading = false } = decodeJson(answer) as BusyHandlers;
-    return { ids, carried, locks, isLeading };
+    const said = decodeJson(answer) as BusyHandlers;
+    const { ids, carried = [], deployments, locks = [], isLeading = false } = said;
+    return { ids, carried, deployments, locks, isLeading };
   } catch (error) {
     // A node that is still starting has no attempts.
     const isStarting = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";

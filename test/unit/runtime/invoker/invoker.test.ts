@@ -279,8 +279,11 @@ test("a handler is busy for its own partition, unless it waits", () => {
 test("attempts on other nodes are listed once, and hold their keys", () => {
   const { node, invoker, invoke } = start();
   const own = invoke();
-  invoker.carried.setElsewhere(0, { ids: [own], locks: [[serviceInstanceKeyOf(OBJECT), ID]] });
-  invoker.carried.setElsewhere(1, { ids: [OTHER_ID], locks: [] });
+  invoker.carried.setElsewhere(0, {
+    attempts: new Map([[own, undefined]]),
+    locks: [[serviceInstanceKeyOf(OBJECT), ID]],
+  });
+  invoker.carried.setElsewhere(1, { attempts: new Map([[OTHER_ID, undefined]]), locks: [] });
 
   const held = invoke({ target: OBJECT });
 

@@ -8,8 +8,11 @@ import { OBJECT, SERVICE, WORKFLOW } from "../fake-node.ts";
 import { activeWith, fakeTime, ID, OTHER_ID } from "../parts.ts";
 
 const KEY = serviceInstanceKeyOf(OBJECT);
-const LOCKED: WorkElsewhere = { ids: [OTHER_ID], locks: [[KEY, OTHER_ID]] };
-const FREE: WorkElsewhere = { ids: [], locks: [] };
+const LOCKED: WorkElsewhere = {
+  attempts: new Map([[OTHER_ID, undefined]]),
+  locks: [[KEY, OTHER_ID]],
+};
+const FREE: WorkElsewhere = { attempts: new Map(), locks: [] };
 
 function start() {
   const [time, abandoned, follow] = [fakeTime(), new AbandonedAttempts(), vi.fn()];

@@ -119,7 +119,7 @@ test.each([{}, { answer: { isLeading: true } }])(
     expect(view()).toEqual([true, false, false, 0, "unknown"]);
     await pass(1);
 
-    expect(view()).toEqual([false, false, true, 1, { ids: [], locks: [] }]);
+    expect(view()).toEqual([false, false, true, 1, { attempts: new Map(), locks: [] }]);
     expect([elsewhere.isAwaited(ID), elsewhere.awaitedStepMs]).toEqual([true, 0]);
   },
 );
@@ -147,15 +147,19 @@ test("an abandoned handler counts for six seconds, and a lock until it is free",
 
   peers[0] = { answer: {} };
   await pass(249);
-  expect(told()).toEqual({ ids: [], locks: ["key"] });
+  expect(told()).toEqual({ attempts: new Map(), locks: ["key"] });
   await pass(1);
 
   expect([told(), vi.getTimerCount()]).toEqual(["none", 0]);
 });
 
 test.each([
-  [CARRYING, { ids: [ID], locks: [] }, { ids: [], locks: [] }],
-  [{ locks: ["key"] }, { ids: [], locks: ["key"] }, "none"],
+  [
+    CARRYING,
+    { attempts: new Map([[ID, undefined]]), locks: [] },
+    { attempts: new Map(), locks: [] },
+  ],
+  [{ locks: ["key"] }, { attempts: new Map(), locks: ["key"] }, "none"],
 ])(
   "the last answer of a living node counts for ten seconds (%#)",
   async (answer, before, after) => {

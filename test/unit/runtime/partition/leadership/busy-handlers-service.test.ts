@@ -7,11 +7,15 @@ const NONE = { ids: [], carried: [], locks: [], isLeading: false };
 
 test.each([
   [1, { ...NONE, carried: ["c"] }],
-  [2, { ids: ["b"], carried: ["c"], locks: ["l"], isLeading: true }],
+  [2, { ids: ["b"], carried: ["c"], deployments: { c: "dp" }, locks: ["l"], isLeading: true }],
 ])("node 1 learns from node %i what it does not know itself", async (node, answer) => {
   const register = vi.fn();
   const call = (_: object, payload: Uint8Array) => register.mock.lastCall?.[1](payload);
-  const invoker = { busyHandlers: () => ["b"], carried: { locksOf: () => ["l"] } };
+  const invoker = {
+    busyHandlers: () => ["b"],
+    status: () => ({ lastAttemptDeploymentId: "dp" }),
+    carried: { locksOf: () => ["l"] },
+  };
   const ask = serveBusyHandlers(
     { nodeId: 1, calls: stub({ register, call }) },
     stub(invoker),
