@@ -6,8 +6,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 
 /** Returns a function that makes a request, and resolves with what it has heard in order. */
-async function connect(onExpect: RequestListener) {
-  const server = createServer((_, response) => response.end()).on("checkContinue", onExpect);
+async function connect(
+  onExpect: RequestListener,
+  onOther: RequestListener = (_, response) => response.end(),
+) {
+  const server = createServer(onOther).on("checkContinue", onExpect);
   await once(server.listen(0, "127.0.0.1"), "listening");
   const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const transport = createTransport({ uri, protocol: "http1" });
@@ -85,4 +88,19 @@ test("a request with a receipt is not sent again when its kept connection closes
   await ask();
 
   expect(await ask()).toEqual(["receipt", "CONNECTION_LOST"]);
+});
+
+test("neither is one that could ask a proxy for no receipt", async () => {
+  let count = 0;
+  const ask = await connect(
+    (_, response) => response.writeHead(200, { server: "nginx" }).end(),
+    (request) =>
+      request.resume().on("end", () => {
+        count++;
+        request.socket.end();
+      }),
+  );
+  await ask();
+
+  expect([await ask(), count]).toEqual([["CONNECTION_LOST"], 1]);
 });

@@ -114,6 +114,7 @@ export class Http1Transport implements Transport {
         this.#continues.noteResponse(onReceived !== undefined, response, performance.now());
       });
       if (onReceived !== undefined) stream.awaitContinue(sent, onReceived);
+      else if (request.onReceived !== undefined) stream.assumeReceipt();
       stream.start(sent, this.#options.connectTimeoutMs, request.whenSendable);
       if (request.takesBrokenHead === true) stream.takeBrokenHead();
     } catch (cause) {
@@ -273,6 +274,14 @@ class Http1Stream implements RequestStream {
       const message = "The deployment refuses the header Expect";
       this.fail(new TransportError("STREAM_REFUSED", message, { retrySafe: true }));
     });
+  }
+
+  /**
+   * A request that a rate or budget counts may be running without a receipt, if it could ask for
+   * none. Its loss then fails the attempt, since a silent resend would run it again for free.
+   */
+  assumeReceipt(): void {
+    this.#isReceived = true;
   }
 
   takeBrokenHead(): void {
