@@ -120,7 +120,11 @@ const storedEventCodec = union<AttemptEvent | CompactCommandEvent>({
   }),
   started: variant(10, { upTo: field(1, uint) }),
   "ask-limits": variant(11, { number: field(1, uint), mayLackSteps: optional(2, bool) }),
-  pause: variant(7, { cause: optional(1, attemptFailureCodec), isAskedFor: optional(2, bool) }),
+  pause: variant(7, {
+    cause: optional(1, attemptFailureCodec),
+    isAskedFor: optional(2, bool),
+    neverStarted: optional(3, bool),
+  }),
   fail: variant(8, {
     failure: field(1, failureCodec),
     notesCancel: optional(2, bool),

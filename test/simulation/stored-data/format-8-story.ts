@@ -37,7 +37,7 @@ const OTHER_PARTITION = 52;
 
 const RULES = [
   ...["app", "namesake"].map((path) => limitRule(path, { concurrency: 1 })),
-  limitRule("billed", { budgets: daily(1_000) }),
+  ...["billed", "refunded"].map((path) => limitRule(path, { budgets: daily(1_000) })),
 ];
 const ANSWER = { kind: "success", value: bytes("answer") } as const;
 const SENDER = { kind: "service", invocationId: remote("sender"), target: target() } as const;
@@ -55,6 +55,7 @@ export async function fieldsOfFormat8(partition: TestPartition): Promise<void> {
   };
   await passedLevels(calls);
   await lostSteps(calls);
+  await unstartedPause(calls);
   await failedJob(calls);
   await taggedSignals(calls, deliver);
   await tenantAsSender(calls);
@@ -95,6 +96,17 @@ async function lostSteps(calls: LoopedPartition): Promise<void> {
   }
   const meter = await calls.partition.read(({ limits }) => limits.meters.get("billed"));
   assert(meter?.budgets[0]?.spent === 40, "the budget has paid for four attempts");
+}
+
+/** A call is paused after its budget has admitted it, and before its attempt has started. */
+async function unstartedPause(calls: LoopedPartition): Promise<void> {
+  await calls.invoke("unstarted", { flow: { limit: "refunded", cost: [] } });
+  const of = { invocationId: local("unstarted"), requestId: undefined };
+  await calls.apply({ kind: "pause-invocation", ...of, afterStep: true });
+  const pause = { kind: "pause", cause: undefined, isAskedFor: true, neverStarted: true } as const;
+  await calls.attempt("unstarted", pause);
+  const meter = await calls.partition.read(({ limits }) => limits.meters.get("refunded"));
+  assert((meter?.budgets[0]?.spent ?? 0) === 0, "the budget has paid for nothing");
 }
 
 /** One job counts its own failures, and another one gives up and starts its `onFailure`. */

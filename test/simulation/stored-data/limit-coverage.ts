@@ -130,6 +130,7 @@ const NAMES = {
     Sparse<CommandOf<"review-claims">>
   >,
   failure: { mayLackSteps: true },
+  pause: { neverStarted: true },
   ask: { mayLackSteps: true } satisfies Every<
     Sparse<Extract<AttemptEvent, { kind: "ask-limits" }>>
   >,
@@ -188,6 +189,7 @@ function fieldsOfCommand(command: Command): readonly string[] {
 
 function fieldsOfEvent(event: AttemptEvent): readonly string[] {
   if (event.kind === "ask-limits") return fieldsOf("ask", event);
+  if (event.kind === "pause") return fieldsOf("pause", event);
   if (event.kind === "fail-attempt") return fieldsOf("failure", event.limits ?? {});
   return event.kind === "command" && event.command.kind === "permit"
     ? fieldsOf("acquire", event.command.request)

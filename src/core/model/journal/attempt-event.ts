@@ -102,6 +102,8 @@ export type AttemptEvent =
        * have been resumed before the event is applied.
        */
       readonly isAskedFor?: boolean | undefined;
+      /** True if no attempt has used the latest grant of its limits. Needs format 8. */
+      readonly neverStarted?: boolean | undefined;
     }
   | ({
       readonly kind: "fail";

@@ -18,6 +18,7 @@ import {
   applyAnnouncedStep,
   applyFailedAttemptToLimits,
   applyRetryLimitRequest,
+  noteUnusedGrant,
 } from "../flow-control/attempts.ts";
 import { enforceRefusal } from "../flow-control/refused-retries.ts";
 import { reportStepEnd, reportTicketStarts } from "../flow-control/returns.ts";
@@ -111,6 +112,7 @@ function applyEvent(
   event: AttemptEvent,
 ): "goes-on" | "left-invoker" {
   const { id, draft } = progress;
+  if (event.kind === "pause" && event.neverStarted === true) noteUnusedGrant(turn, progress);
   if (progress.status.isPausing === true && endsAttempt(event)) {
     pauseInstead(turn, progress, event);
     return "left-invoker";

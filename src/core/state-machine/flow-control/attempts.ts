@@ -118,6 +118,11 @@ export function applyRetryLimitRequest(
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });
 }
 
+/** Notes that no attempt has used the latest grant, so that returning its tickets refunds them. */
+export function noteUnusedGrant(turn: Turn, { id, status: { metadata } }: Running): void {
+  if (metadata.hasClaims === true) changeClaims(turn, id, { owesStart: true });
+}
+
 export function applyAnnouncedStep(turn: Turn, { id, status: { metadata } }: Running): void {
   if (metadata.hasClaims !== true) return;
   if (metadata.flow?.cost.length) noteBillableStep(turn, id);

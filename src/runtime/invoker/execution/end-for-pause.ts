@@ -3,7 +3,7 @@ import type { ActiveInvocation } from "../active-invocation.ts";
 import { NOT_SCHEDULED } from "../deadlines.ts";
 import type { AttemptStreamDependencies } from "./attempt-stream-options.ts";
 
-const PAUSE: AttemptEvent = { kind: "pause", cause: undefined, isAskedFor: true };
+const PAUSE = { kind: "pause", cause: undefined, isAskedFor: true } as const;
 
 /**
  * Ends an invocation's attempt for an operator's pause. A handler that shows no step may be
@@ -17,7 +17,7 @@ export function endForPause(
 ): void {
   const { stream } = active;
   if (stream === undefined) {
-    leaveWith(PAUSE);
+    leaveWith(active.limits?.owesStart === true ? { ...PAUSE, neverStarted: true } : PAUSE);
     return;
   }
   if (!stream.isInStep) {

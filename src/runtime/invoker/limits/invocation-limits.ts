@@ -74,6 +74,11 @@ export class InvocationLimits implements Deadline {
     return this.grantedAtMs !== undefined;
   }
 
+  /** True if the limits have heard of no start under their latest grant, or have yet to grant. */
+  get owesStart(): boolean {
+    return this.isAsking || this.#owedIndex !== undefined;
+  }
+
   get grant(): LimitGrant | undefined {
     return this.#grant;
   }

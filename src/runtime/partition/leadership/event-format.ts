@@ -18,7 +18,8 @@ export function adaptEventsToFormat(
   const charged = formatAllows(format, "lost-step-charges")
     ? reported
     : reported.map(withoutLostSteps);
-  const counted = formatAllows(format, "own-failures") ? charged : charged.map(withoutOwnFailures);
+  const paused = formatAllows(format, "pause-refunds") ? charged : charged.map(withoutRefund);
+  const counted = formatAllows(format, "own-failures") ? paused : paused.map(withoutOwnFailures);
   const retried = formatAllows(format, "stored-retries") ? counted : counted.map(withoutRetry);
   const traced = formatAllows(format, "trace-contexts") ? retried : retried.map(withoutTrace);
   const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);
@@ -34,6 +35,10 @@ function withoutLostSteps(event: AttemptEvent): AttemptEvent {
   if (event.kind === "ask-limits") return { ...event, mayLackSteps: undefined };
   if (event.kind !== "fail-attempt" || event.limits?.mayLackSteps === undefined) return event;
   return { ...event, limits: { ...event.limits, mayLackSteps: undefined } };
+}
+
+function withoutRefund(event: AttemptEvent): AttemptEvent {
+  return event.kind === "pause" ? { ...event, neverStarted: undefined } : event;
 }
 
 function withoutRetry(event: AttemptEvent): AttemptEvent {

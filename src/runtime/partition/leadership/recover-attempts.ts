@@ -201,15 +201,17 @@ async function handOver(
   if (services.invoker.has(id) || stored === undefined || recovery.isClosed()) return;
   const { token, metadata, isPausing, pin, retry } = stored.status;
   if (reports.hasPause(id, token)) return;
+  const takeGrant = () => recovery.unusedGrants.take(id, token) ?? stored.grant;
   if (isPausing === true) {
     // The pause waits for the end of an attempt, and none is left.
-    const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
+    const neverStarted = takeGrant() !== undefined || stored.waitsForLimits;
+    const pause = { kind: "pause", cause: undefined, isAskedFor: true, neverStarted } as const;
     leader.report(id, token, [pause], metadata.target);
     return;
   }
   if (!recovery.includes(metadata.target.service)) return;
   const [{ target }, { mustAsk, openSteps }] = [metadata, stored];
-  const grant = recovery.unusedGrants.take(id, token) ?? stored.grant;
+  const grant = takeGrant();
   const wait = grant === undefined ? { mustAsk, waitsForLimits: stored.waitsForLimits } : { grant };
   if (openSteps > 0 && grant === undefined) {
     // The request to the limits would be this leader's first report, and hide the steps' loss.

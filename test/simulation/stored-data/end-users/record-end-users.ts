@@ -17,7 +17,7 @@ export interface RecordedEndUsers {
   readonly deploymentId: string;
   /** This token exists only in the recorded directory. */
   readonly adminToken: string;
-  /** Each has ordered once with an idempotency key, and once with the tool. The first has no scope. */
+  /** Each has ordered with an idempotency key, and with the tool. The first has no scope. */
   readonly users: readonly (EndUser & { readonly byKey: string; readonly byTool: string })[];
   /** The first user's call, which is about to enter one of her rooms and one of another user. */
   readonly visit: string;

@@ -1,4 +1,4 @@
-/** The handlers that the recorded end users call. Journals belong to this code, so never change it. */
+/** The handlers of the recorded end users. Journals belong to this code, so never change it. */
 import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
@@ -33,7 +33,7 @@ const room = restate.object({
 const guest = restate.service({
   name: "Guest",
   handlers: {
-    /** Sleeps beyond the recording, and then returns each room's answer or the code of its refusal. */
+    /** Sleeps beyond the recording, and then returns each room's answer or error code. */
     visit: async (context: restate.Context, keys: readonly string[]) => {
       await context.sleep(VISIT_WAIT_MS);
       const answers = [];

@@ -131,7 +131,11 @@ const attemptEvent = union<AttemptEvent>({
   "fail-attempt": { cause, limits: optional(failureNote) },
   started: { upTo: uint },
   "ask-limits": { number: uint, mayLackSteps: optional(fc.boolean()) },
-  pause: { cause: optional(cause), isAskedFor: optional(fc.boolean()) },
+  pause: {
+    cause: optional(cause),
+    isAskedFor: optional(fc.boolean()),
+    neverStarted: optional(fc.boolean()),
+  },
   fail: { failure },
 });
 

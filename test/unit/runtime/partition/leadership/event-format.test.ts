@@ -40,3 +40,12 @@ test.each([
     { ...failure, isOwnEvent: true, limits: { ...limits, mayLackSteps: isSet } },
   ]);
 });
+
+test.each([
+  [7, undefined],
+  [8, true],
+])("format %i refunds a paused attempt that never started: %s", (format, neverStarted) => {
+  const pause = { kind: "pause", cause: undefined, isAskedFor: true, neverStarted: true } as const;
+
+  expect(adaptEventsToFormat([pause], format)).toEqual([{ ...pause, neverStarted }]);
+});
