@@ -1,0 +1,90 @@
+// The commands of "Recover from a bad deploy" run as the manual prints them.
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createServer } from "node:http2";
+import type { AddressInfo, Socket } from "node:net";
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { eventually } from "#fixtures/eventually";
+import { NodeProcess } from "#fixtures/node-process";
+import { runBuilt } from "#fixtures/run-built";
+import { exchange } from "#fixtures/webhooks";
+
+const PAGE = readFileSync(new URL("../../../docs/bulk-operations.md", import.meta.url), "utf8");
+const GUIDE = PAGE.split("## Recover from a bad deploy")[1]?.split("\n## ")[0] ?? "";
+
+const charges: string[] = [];
+let node: NodeProcess;
+
+beforeAll(async () => {
+  node = await NodeProcess.start({ settings: { DEFAULT_NUM_PARTITIONS: "2" } });
+});
+
+afterAll(() => node?.dispose());
+
+/** Registers a deployment, and returns its id and the function that stops its worker. */
+async function deploy({ isBad }: { readonly isBad: boolean }) {
+  const charge = async (context: restate.Context, order: string) => {
+    if (isBad) throw new restate.TerminalError("bad code");
+    await context.run("charge", () => void charges.push(order));
+  };
+  const checkOut = (context: restate.Context, order: string): Promise<void> =>
+    context.serviceClient<{ charge: typeof charge }>({ name: "Payments" }).charge(order);
+  const services = [restate.service({ name: "Payments", handlers: { charge, checkOut } })];
+  const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
+  const sockets: Socket[] = [];
+  server.on("connection", (socket) => sockets.push(socket));
+  const stop = () => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  onTestFinished(stop);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { id: (await exchange("POST", `${node.admin}/deployments`, { uri })).json.id, stop };
+}
+
+/** Runs the guide's first command with this verb that matches `only`. */
+async function runPrinted(verb: string, deployment: string, only = /./): Promise<void> {
+  const [line = ""] = [...GUIDE.matchAll(new RegExp(`stet (invocations ${verb} [^\`\n]+)`, "g"))]
+    .map((found) => found[1] ?? "")
+    .filter((each) => only.test(each));
+  const words = line.replace("dp_…", deployment).match(/"[^"]*"|\S+/g) ?? [];
+  const command = [...words.map((word) => word.replaceAll('"', "")), "--yes"];
+  const { exitCode, stderr } = await runBuilt(command, { env: { RESTATE_ADMIN_URL: node.admin } });
+  expect(exitCode, stderr).toBe(0);
+}
+
+const whenCounted = (show: string, count: number) =>
+  eventually(async () => {
+    const url = `${node.admin}/stet/invocations?show=${encodeURIComponent(show)}`;
+    expect((await exchange("GET", url)).json.invocations).toHaveLength(count);
+  });
+
+test("a call that has never reached the bad deployment does not stay paused", async () => {
+  const bad = await deploy({ isBad: true });
+  bad.stop();
+  await exchange("POST", `${node.ingress}/Payments/charge/send`, "unsent");
+  await whenCounted(`failing deployment:${bad.id}`, 1);
+  // The pause comes first here, since a retry would otherwise reach the good code by itself.
+  await runPrinted("pause", bad.id);
+  await whenCounted("paused", 1);
+  await deploy({ isBad: false });
+
+  await runPrinted("resume", bad.id, /-deployment:/);
+
+  await whenCounted("succeeded", 1);
+});
+
+test("a callee that has failed with its caller charges once after the restart", async () => {
+  const bad = await deploy({ isBad: true });
+  await exchange("POST", `${node.ingress}/Payments/checkOut`, "nested");
+  await whenCounted("failed", 2);
+  await deploy({ isBad: false });
+
+  await runPrinted("restart-as-new", bad.id);
+
+  await whenCounted("succeeded handler:checkOut", 1);
+  await whenCounted("unfinished", 0);
+  expect(charges.filter((order) => order === "nested")).toHaveLength(1);
+});
