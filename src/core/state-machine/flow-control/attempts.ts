@@ -12,7 +12,12 @@ import { releaseDirectSlots } from "./admission.ts";
 import { changeClaims, claimsOf, withClaims } from "./claims.ts";
 import { allowAttempt, collectTickets } from "./collect.ts";
 import { limitLevelsWithRules } from "./levels.ts";
-import { type FreedPermits, noteBillableStep, returnTicketsOnFailure } from "./returns.ts";
+import {
+  type FreedPermits,
+  noteBillableStep,
+  returnTicketsOnFailure,
+  returnUnusedTickets,
+} from "./returns.ts";
 import type { Permit } from "./tickets.ts";
 import { hasWaitsFeature, isolatesFailures } from "./wait-rule.ts";
 
@@ -118,9 +123,13 @@ export function applyRetryLimitRequest(
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });
 }
 
-/** Notes that no attempt has used the latest grant, so that returning its tickets refunds them. */
-export function noteUnusedGrant(turn: Turn, { id, status: { metadata } }: Running): void {
-  if (metadata.hasClaims === true) changeClaims(turn, id, { owesStart: true });
+/** Refunds the tickets of an attempt that never started. What earlier ones used stays spent. */
+export function refundUnusedGrant(turn: Turn, { id, status: { metadata } }: Running): void {
+  if (metadata.hasClaims !== true) return;
+  const unused = claimsOf(turn.state, id).tickets.filter(
+    ({ purpose, state, mayBeUsed }) => purpose !== "kept" && state === "granted" && !mayBeUsed,
+  );
+  returnUnusedTickets(turn, id, unused);
 }
 
 export function applyAnnouncedStep(turn: Turn, { id, status: { metadata } }: Running): void {

@@ -1,0 +1,52 @@
+// Method: records are applied directly to the partition of the calls and to the coordinator.
+import { expect, test } from "vitest";
+import { daily, STARTED, stepPermit, tokens } from "#fixtures/limit-events";
+import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
+import { END, local, output, PIN, run, runResult, suspend } from "#fixtures/partition-commands";
+
+const RULES = [limitRule("m", { budgets: daily(100) })];
+const ORDERED = { ...PIN, libraryOrder: "2" };
+const OF_CALL = { invocationId: local("a"), requestId: undefined };
+
+async function open() {
+  const world = await LimitPartitions.open(RULES);
+  await world.setRules(RULES, { isolatesFailures: true });
+  return {
+    world,
+    spent: () => world.home.read(({ limits }) => limits.meters.get("m")?.budgets[0]?.spent ?? 0),
+    pause: async (neverStarted: true | undefined) => {
+      await world.apply({ kind: "pause-invocation", ...OF_CALL, afterStep: true });
+      await world.attempt("a", { kind: "pause", cause: undefined, isAskedFor: true, neverStarted });
+    },
+    resume: () =>
+      world.apply({ kind: "resume-invocation", ...OF_CALL, pinChange: { kind: "keep" } }),
+  };
+}
+
+test.each([
+  [true, 0],
+  [undefined, 10],
+] as const)("a pause with neverStarted %s leaves %i of a call's cost spent", async (flag, left) => {
+  const { world, spent, pause } = await open();
+  await world.call("a", { limit: "m", cost: tokens(10) });
+
+  await pause(flag);
+
+  expect(await spent()).toBe(left);
+});
+
+test("a step that has ended pays once, if its call is paused before the release", async () => {
+  const { world, spent, pause, resume } = await open();
+  await world.call("a", {});
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
+  await world.attempt("a", STARTED, run(2), runResult(2), suspend(2));
+
+  for (let pauses = 0; pauses < 2; pauses++) {
+    await pause(true);
+    await resume();
+  }
+  const release = { kind: "release", permit: `${local("a")}.1`, used: [] } as const;
+  await world.attempt("a", permitCall(release, 3, false), output(), END);
+
+  expect([await spent(), await world.leftRows()]).toEqual([10, []]);
+});
