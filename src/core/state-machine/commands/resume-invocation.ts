@@ -60,7 +60,8 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
         });
         // The invoker then sends the handler what it has withheld for the pause. A moved call gets
         // none of it, or its old deployment would start more steps.
-        if (pinChange.kind === "keep") turn.effects.push({ kind: "retry-now", invocationId: id });
+        const isMoved = pin.pin?.deploymentId !== status.pin?.deploymentId;
+        if (!isMoved) turn.effects.push({ kind: "retry-now", invocationId: id });
         return { kind: "done" };
       }
       if (pinChange.kind === "move") {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { TestPartition } from "#fixtures/partition";
-import { invoke, local, PIN } from "#fixtures/partition-commands";
+import { DEPLOYMENT, invoke, local, PIN } from "#fixtures/partition-commands";
 
 const MOVE = {
   kind: "move",
@@ -12,6 +12,11 @@ const MOVE = {
 
 test.each([
   ["lets the handler start more steps", { kind: "keep" }, ["retry-now"]],
+  [
+    "does so too if it names the same deployment",
+    { ...MOVE, deploymentId: DEPLOYMENT },
+    ["retry-now"],
+  ],
   ["lets the handler start none, if it moves the call", MOVE, []],
 ] as const)("a resume that withdraws a pause %s", async (_, pinChange, kinds) => {
   const [partition, invocationId] = [await TestPartition.open(), local("a")];
