@@ -24,7 +24,8 @@ export function toAdminError(error: unknown): AdminError | undefined {
 function ofServerError(error: ServerError): AdminError | undefined {
   const { code, message } = error;
   const { status, retryable } = ERRORS[code];
-  if (status === 500) return undefined;
+  // A route's own query can run out of time or memory, which is no bug.
+  if (status === 500 && code !== "QUERY_FAILED") return undefined;
   if (status === 401) {
     return new AdminError(code, message, { headers: { "www-authenticate": "Bearer" } });
   }
