@@ -358,3 +358,16 @@ test("a closed invoker logs the failures that it has only counted", async () => 
   expect(warn).toHaveBeenLastCalledWith("Attempts keep failing", expect.anything());
   expect(invoker.nextDeadlineMs()).toBeUndefined();
 });
+
+test.each([
+  ["asks its limits", 0, true],
+  ["has yet to settle an earlier leader's attempt", 500, undefined],
+])("the pause of a call that %s says whether to refund", (_, delayMs, neverStarted) => {
+  const { node, invoker, invoke, retryIn } = start();
+  const id = invoke({ retry: retryIn(delayMs), mustAsk: true });
+  node.pass(1);
+
+  invoker.endAfterStep(id, 1);
+
+  expect(node.events.at(-1)).toEqual({ kind: "pause", isAskedFor: true, neverStarted });
+});

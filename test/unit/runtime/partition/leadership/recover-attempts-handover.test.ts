@@ -308,3 +308,17 @@ test("a pause that was withdrawn starts nothing, and none outlasts its leader", 
 
   expect([started(), vi.getTimerCount()]).toEqual([[], 0]);
 });
+
+test.each([
+  [{ grant: "unused" }, true],
+  [{}, undefined],
+])("a pause refunds only a grant that is known to be unused: %j", async (given, neverStarted) => {
+  const { recovery, partition } = await lead(STEP, given);
+  await partition.apply(stub({ kind: "pause-invocation", invocationId: id, afterStep: true }));
+
+  await completePause(recovery, id);
+
+  expect(vi.mocked(recovery.leader.report).mock.lastCall?.[2]).toEqual([
+    { kind: "pause", isAskedFor: true, neverStarted },
+  ]);
+});
