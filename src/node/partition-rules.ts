@@ -77,6 +77,7 @@ export function buildWaitsFeatureRule(
     released: [...released],
     limitScopes: limitScopesOf(schema),
     isolatesFailures: formatAllows(format, "isolated-failures") || undefined,
+    refundsPauses: formatAllows(format, "pause-refunds") || undefined,
   };
 }
 

@@ -224,7 +224,7 @@ const FIRST_FORMATS = {
   "extended-tool-keys": 8,
   /** A lost attempt pays for the permits that it had, even if its steps are not in the journal. */
   "lost-step-charges": 8,
-  /** A pause refunds the rates and budgets that admitted an attempt, if that never started. */
+  /** A pause refunds the grant of an attempt or a step's permit, if that never started. */
   "pause-refunds": 8,
 } as const satisfies Record<string, number>;
 

@@ -246,6 +246,7 @@ export const waitRuleCodec = message<Omit<WaitsFeatureRule, "kind">>({
     message<LimitScopes>({ shared: repeated(1, string), scoped: repeated(2, string) }),
   ),
   isolatesFailures: optional(4, bool),
+  refundsPauses: optional(5, bool),
 });
 
 export const coordinatorTicketCodec = message<CoordinatorTicket>({

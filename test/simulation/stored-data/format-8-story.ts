@@ -12,7 +12,7 @@ import {
   rerunTagOf,
 } from "#core/model/index";
 import type { OutboxMessage } from "#core/state-machine/index";
-import { ASK, daily, failed, stepPermit } from "#fixtures/limit-events";
+import { ASK, daily, failed, stepPermit, tokens } from "#fixtures/limit-events";
 import { limitRule } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
 import {
@@ -47,7 +47,8 @@ type Deliver = (message: OutboxMessage) => Promise<unknown>;
 export async function fieldsOfFormat8(partition: TestPartition): Promise<void> {
   const calls = new LoopedPartition(partition, PRODUCER);
   const rules = await partition.read((state) => state.rules());
-  await calls.apply({ kind: "update-rules", rules: [...RULES, ...rules] });
+  const newest = rules.map((it) => (it.kind === "waits" ? { ...it, refundsPauses: true } : it));
+  await calls.apply({ kind: "update-rules", rules: [...RULES, ...newest] });
   let sequence = 0;
   const deliver: Deliver = (message) => {
     const items = [{ sequence: ++sequence, message }];
@@ -98,13 +99,18 @@ async function lostSteps(calls: LoopedPartition): Promise<void> {
   assert(meter?.budgets[0]?.spent === 40, "the budget has paid for four attempts");
 }
 
-/** A call is paused after its budget has admitted it, and before its attempt has started. */
+/** One call is paused before its admitted attempt has started, and one before its step has. */
 async function unstartedPause(calls: LoopedPartition): Promise<void> {
-  await calls.invoke("unstarted", { flow: { limit: "refunded", cost: [] } });
-  const of = { invocationId: local("unstarted"), requestId: undefined };
-  await calls.apply({ kind: "pause-invocation", ...of, afterStep: true });
-  const pause = { kind: "pause", cause: undefined, isAskedFor: true, neverStarted: true } as const;
-  await calls.attempt("unstarted", pause);
+  await calls.invoke("unstarted", { flow: { limit: "refunded", cost: tokens(10) } });
+  await calls.invoke("permitted", {});
+  await calls.attempt("permitted", { ...PIN, libraryOrder: "2" }, stepPermit(1, "refunded", 10));
+  const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
+  const pauses = { unstarted: { ...pause, neverStarted: true }, permitted: pause };
+  for (const [name, event] of Object.entries(pauses)) {
+    const of = { invocationId: local(name), requestId: undefined };
+    await calls.apply({ kind: "pause-invocation", ...of, afterStep: true });
+    await calls.attempt(name, event);
+  }
   const meter = await calls.partition.read(({ limits }) => limits.meters.get("refunded"));
   assert((meter?.budgets[0]?.spent ?? 0) === 0, "the budget has paid for nothing");
 }

@@ -103,6 +103,7 @@ const NAMES = {
     released: true,
     limitScopes: true,
     isolatesFailures: true,
+    refundsPauses: true,
   } satisfies Every<Sparse<WaitsFeatureRule>>,
   group: {
     isOfKey: true,

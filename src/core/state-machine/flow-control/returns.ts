@@ -31,7 +31,7 @@ import {
   type TicketOutcome,
   type UsageSettlement,
 } from "./tickets.ts";
-import { hasWaitsFeature, isolatesFailures } from "./wait-rule.ts";
+import { hasWaitsFeature, isolatesFailures, refundsPauses } from "./wait-rule.ts";
 
 /** Describes which tickets to report, which of them end, and with what outcome. */
 interface Return {
@@ -334,12 +334,19 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   // and closed its reservation. Keep that usage, and apply it to the next attempt.
   const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
   const unsettled = isSettled || !hasWaitsFeature(turn.state) ? [] : used;
+  // The resume pays for each permit again, so one whose step has not begun is refunded.
+  const isIdle = ({ permit }: Reservation): boolean =>
+    refundsPauses(turn.state) && permits.some(({ name, isUnused }) => name === permit && isUnused);
   // Report the actual usage now: the handler may have finished, and the invocation then ends
   // without another attempt.
-  const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
+  const settles: Return["settles"] = {
+    selects: (each) => each.permit === undefined || isIdle(each),
+    used: (each) => (isIdle(each) ? "nothing" : used),
+  };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
   const cleared = { wanted: [], reservations: [], awaited: undefined, used: unsettled };
-  const paid = withPayments(turn, permits, hasStarted ? reservations : []);
+  const spent = reservations.filter((each) => hasStarted && !isIdle(each));
+  const paid = withPayments(turn, permits, spent);
   changeClaims(turn, id, { ...cleared, permits: paid, leaseUntilMs: undefined, owesStart: true });
 }
 

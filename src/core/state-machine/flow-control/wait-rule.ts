@@ -24,6 +24,8 @@ export interface WaitsFeatureRule {
   readonly limitScopes?: LimitScopes | undefined;
   /** Turns on the format feature `isolated-failures`. */
   readonly isolatesFailures?: boolean | undefined;
+  /** Turns on the format feature `pause-refunds` for permits. */
+  readonly refundsPauses?: boolean | undefined;
 }
 
 export interface HandlerLimit {
@@ -74,6 +76,10 @@ export function hasWaitsFeature(state: PartitionState): boolean {
 
 export function isolatesFailures(state: PartitionState): boolean {
   return waitsFeatureRuleOf(state.rules())?.isolatesFailures === true;
+}
+
+export function refundsPauses(state: PartitionState): boolean {
+  return waitsFeatureRuleOf(state.rules())?.refundsPauses === true;
 }
 
 /**

@@ -8,9 +8,9 @@ const RULES = [limitRule("m", { budgets: daily(100) })];
 const ORDERED = { ...PIN, libraryOrder: "2" };
 const OF_CALL = { invocationId: local("a"), requestId: undefined };
 
-async function open() {
+async function open(refundsPauses: true | undefined = undefined) {
   const world = await LimitPartitions.open(RULES);
-  await world.setRules(RULES, { isolatesFailures: true });
+  await world.setRules(RULES, { isolatesFailures: true, refundsPauses });
   return {
     world,
     spent: () => world.home.read(({ limits }) => limits.meters.get("m")?.budgets[0]?.spent ?? 0),
@@ -36,7 +36,7 @@ test.each([
 });
 
 test("a step that has ended pays once, if its call is paused before the release", async () => {
-  const { world, spent, pause, resume } = await open();
+  const { world, spent, pause, resume } = await open(true);
   await world.call("a", {});
   await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
   await world.attempt("a", STARTED, run(2), runResult(2), suspend(2));
@@ -49,4 +49,24 @@ test("a step that has ended pays once, if its call is paused before the release"
   await world.attempt("a", permitCall(release, 3, false), output(), END);
 
   expect([await spent(), await world.leftRows()]).toEqual([10, []]);
+});
+
+test.each([
+  ["has not begun", true, [], 0, 10],
+  ["has begun", true, [run(2)], 10, 20],
+  ["has not begun, in format 7,", undefined, [], 10, 20],
+] as const)("the permit of a step that %s at a pause", async (_, refunds, steps, paused, ended) => {
+  const { world, spent, pause, resume } = await open(refunds);
+  await world.call("a", {});
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
+  await world.attempt("a", STARTED, ...steps);
+
+  await pause(undefined);
+  expect(await spent()).toBe(paused);
+  await resume();
+  const release = { kind: "release", permit: `${local("a")}.1`, used: [] } as const;
+  await world.attempt("a", STARTED, ...(steps.length > 0 ? [] : [run(2)]), runResult(2));
+  await world.attempt("a", permitCall(release, 3, false), output(), END);
+
+  expect([await spent(), await world.leftRows()]).toEqual([ended, []]);
 });

@@ -124,7 +124,10 @@ async function play(
   } else if (what === 16) {
     world.isFormat5 = false;
     const rules = RULES.filter((_, at) => ((detail >> at) & 1) === 1 || detail % 3 === 0);
-    await world.setRules(rules, { isolatesFailures: detail % 5 > 0 });
+    await world.setRules(rules, {
+      isolatesFailures: detail % 5 > 0,
+      refundsPauses: detail % 5 > 1,
+    });
   } else if (what > 19) {
     if (world.isFormat5) return;
     const amount = slot < 4 ? undefined : { unit: "tokens", count: 1 + (detail % 7) };
@@ -169,7 +172,7 @@ test("every call ends, nothing is left, and replicas agree", async () => {
   const worlds = fc.record({ isApart: fc.boolean(), isFormat5: fc.boolean() });
   const property = fc.asyncProperty(steps, worlds, async (all, options) => {
     const world = await LimitPartitions.open(RULES, options);
-    await world.setRules(RULES, { isolatesFailures: true });
+    await world.setRules(RULES, { isolatesFailures: true, refundsPauses: true });
     for (const step of all) {
       await play(world, step);
       await assertClaims(world.calls);
