@@ -32,12 +32,15 @@ export const CALL_FEATURES: readonly Feature[] = [
       },
     }),
     async check(run) {
-      // An object that was in use when the clocks leapt is looked at again within an hour.
-      if (run.plan.has("next period")) run.world.leap(3_600_000);
-      for (const endMs = run.world.nowMs + RECOVERY_MS; ; await run.settle(run.pause(1_000))) {
+      const endMs = run.world.nowMs + RECOVERY_MS;
+      for (let seconds = 0; ; seconds++) {
+        // An object that was in use after the clocks leapt is looked at again within an hour. That
+        // use may be its own handler, which a limit then refuses.
+        if (run.plan.has("next period") && seconds % 90 === 0) run.world.leap(3_600_000);
         const { objects } = await run.settle(run.administer<ObjectList>("GET /stet/objects/Carts"));
         if (objects.length === 0) return;
         if (run.world.nowMs > endMs) throw new Error(`These stay: ${JSON.stringify(objects)}`);
+        await run.settle(run.pause(1_000));
       }
     },
   },

@@ -98,7 +98,8 @@ async function injectFaults(run: Run): Promise<void> {
   cluster.faults.kinds = [...USUAL_FAULTS, ...(hasReplicas ? [...drawn, ...LEADER_FAULTS] : alone)];
   if (plan.has("fairness")) {
     // A turn whose attempt fails is lost to the ledger, which counts shares where handlers start.
-    cluster.faults.kinds = cluster.faults.kinds.filter((kind) => !HANDLER_FAULTS.includes(kind));
+    const failing: readonly FaultKind[] = [...HANDLER_FAULTS, "deployment-cut"];
+    cluster.faults.kinds = cluster.faults.kinds.filter((kind) => !failing.includes(kind));
   }
   const endMs = world.nowMs + random.between(TRAFFIC_MS, hasReplicas ? 10_000 : 5_000);
   while (world.nowMs < endMs) {
