@@ -39,6 +39,7 @@ const RULES = [
   ...["app", "namesake"].map((path) => limitRule(path, { concurrency: 1 })),
   ...["billed", "refunded"].map((path) => limitRule(path, { budgets: daily(1_000) })),
 ];
+const ORDERED = { ...PIN, libraryOrder: "2" };
 const ANSWER = { kind: "success", value: bytes("answer") } as const;
 const SENDER = { kind: "service", invocationId: remote("sender"), target: target() } as const;
 
@@ -89,10 +90,9 @@ async function lostSteps(calls: LoopedPartition): Promise<void> {
     "lost-worker": [failed({ mayLackSteps: true }), ASK],
     "lost-leader": [{ kind: "ask-limits", number: 7, mayLackSteps: true }],
   };
-  const ordered = { ...PIN, libraryOrder: "2" };
   for (const [name, events] of Object.entries(losses)) {
     await calls.invoke(name, {});
-    await calls.attempt(name, ordered, stepPermit(1, "billed", 10));
+    await calls.attempt(name, ORDERED, stepPermit(1, "billed", 10));
     for (const event of events) await calls.attempt(name, event);
   }
   const meter = await calls.partition.read(({ limits }) => limits.meters.get("billed"));
@@ -103,7 +103,7 @@ async function lostSteps(calls: LoopedPartition): Promise<void> {
 async function unstartedPause(calls: LoopedPartition): Promise<void> {
   await calls.invoke("unstarted", { flow: { limit: "refunded", cost: tokens(10) } });
   await calls.invoke("permitted", {});
-  await calls.attempt("permitted", { ...PIN, libraryOrder: "2" }, stepPermit(1, "refunded", 10));
+  await calls.attempt("permitted", ORDERED, stepPermit(1, "refunded", 10));
   const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
   const pauses = { unstarted: { ...pause, neverStarted: true }, permitted: pause };
   for (const [name, event] of Object.entries(pauses)) {

@@ -1,10 +1,11 @@
 import { expect, test } from "vitest";
+import type { DeploymentId } from "#core/model/index";
 import { TestPartition } from "#fixtures/partition";
 import { DEPLOYMENT, invoke, local, PIN } from "#fixtures/partition-commands";
 
 const MOVE = {
   kind: "move",
-  deploymentId: "dp_other",
+  deploymentId: "dp_other" as DeploymentId,
   minProtocolVersion: 5,
   maxProtocolVersion: 7,
   lenient: false,
