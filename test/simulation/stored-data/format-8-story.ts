@@ -26,6 +26,7 @@ import {
   queuedFailure,
   remote,
   request,
+  suspend,
   target,
   workflowTarget,
 } from "#fixtures/partition-commands";
@@ -104,8 +105,8 @@ async function unstartedPause(calls: LoopedPartition): Promise<void> {
   await calls.invoke("unstarted", { flow: { limit: "refunded", cost: tokens(10) } });
   await calls.invoke("permitted", {});
   await calls.attempt("permitted", ORDERED, stepPermit(1, "refunded", 10));
-  const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
-  const pauses = { unstarted: { ...pause, neverStarted: true }, permitted: pause };
+  const pause = { kind: "pause", cause: undefined, isAskedFor: true, neverStarted: true } as const;
+  const pauses = { unstarted: pause, permitted: suspend(9) };
   for (const [name, event] of Object.entries(pauses)) {
     const of = { invocationId: local(name), requestId: undefined };
     await calls.apply({ kind: "pause-invocation", ...of, afterStep: true });

@@ -17,8 +17,8 @@ import { releaseLimits } from "../flow-control/admission.ts";
 import {
   applyAnnouncedStep,
   applyFailedAttemptToLimits,
+  applyPausedAttemptToLimits,
   applyRetryLimitRequest,
-  refundUnusedGrant,
 } from "../flow-control/attempts.ts";
 import { enforceRefusal } from "../flow-control/refused-retries.ts";
 import { reportStepEnd, reportTicketStarts } from "../flow-control/returns.ts";
@@ -112,7 +112,7 @@ function applyEvent(
   event: AttemptEvent,
 ): "goes-on" | "left-invoker" {
   const { id, draft } = progress;
-  if (event.kind === "pause" && event.neverStarted === true) refundUnusedGrant(turn, progress);
+  if (event.kind === "pause") applyPausedAttemptToLimits(turn, progress, event);
   if (progress.status.isPausing === true && endsAttempt(event)) {
     pauseInstead(turn, progress, event);
     return "left-invoker";

@@ -19,7 +19,7 @@ import {
   returnUnusedTickets,
 } from "./returns.ts";
 import type { Permit } from "./tickets.ts";
-import { hasWaitsFeature, isolatesFailures } from "./wait-rule.ts";
+import { hasWaitsFeature, isolatesFailures, refundsPauses } from "./wait-rule.ts";
 
 /**
  * An invocation with the status `invoked`. Functions may replace `status`, and their caller stores
@@ -123,9 +123,20 @@ export function applyRetryLimitRequest(
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });
 }
 
-/** Refunds the tickets of an attempt that never started. What earlier ones used stays spent. */
-export function refundUnusedGrant(turn: Turn, { id, status: { metadata } }: Running): void {
+/**
+ * Refunds the tickets of an attempt that is paused before its start. Any other attempt that ends
+ * with a pause may have begun a step that the journal lacks, and so pays for its permits.
+ */
+export function applyPausedAttemptToLimits(
+  turn: Turn,
+  { id, status: { metadata } }: Running,
+  { neverStarted }: Extract<AttemptEvent, { readonly kind: "pause" }>,
+): void {
   if (metadata.hasClaims !== true) return;
+  if (neverStarted !== true) {
+    if (refundsPauses(turn.state)) markPermitsUsed(turn, id);
+    return;
+  }
   const unused = claimsOf(turn.state, id).tickets.filter(
     ({ purpose, state, mayBeUsed }) => purpose !== "kept" && state === "granted" && !mayBeUsed,
   );
@@ -135,6 +146,11 @@ export function refundUnusedGrant(turn: Turn, { id, status: { metadata } }: Runn
 export function applyAnnouncedStep(turn: Turn, { id, status: { metadata } }: Running): void {
   if (metadata.hasClaims !== true) return;
   if (metadata.flow?.cost.length) noteBillableStep(turn, id);
+  markPermitsUsed(turn, id);
+}
+
+/** Notes that a step may have begun under each permit that the handler has got. */
+function markPermitsUsed(turn: Turn, id: InvocationId): void {
   const { permits } = claimsOf(turn.state, id);
   const mayStart = (permit: Permit) => permit.isUnused && permit.completionId === undefined;
   if (!permits.some(mayStart)) return;

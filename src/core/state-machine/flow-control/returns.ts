@@ -304,7 +304,7 @@ export function returnUnusedTickets(
  * until-end`.
  */
 export function returnTicketsOnPause(turn: Turn, id: InvocationId): void {
-  halt(turn, id, (held) => held.purpose !== "kept" || !isGranted(held));
+  halt(turn, id, (held) => held.purpose !== "kept" || !isGranted(held), refundsPauses(turn.state));
 }
 
 /**
@@ -323,11 +323,11 @@ export function returnTicketsOnServiceHold(
     (isGranted(held) && held.purpose !== "kept");
   if (!tickets.some(selects)) return;
   if (neverStarted) returnUnusedTickets(turn, id, tickets.filter(isOfAttempt));
-  halt(turn, id, selects);
+  halt(turn, id, selects, false);
   changeClaims(turn, id, { isInterrupted: isInterrupted || !owesStart || undefined });
 }
 
-function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
+function halt(turn: Turn, id: InvocationId, selects: Return["selects"], refunds: boolean): void {
   const { owesStart, awaited, used, reservations, permits } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
   // The handler's output may have reported its usage after a new leader counted the attempt as lost
@@ -336,7 +336,7 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   const unsettled = isSettled || !hasWaitsFeature(turn.state) ? [] : used;
   // The resume pays for each permit again, so one whose step has not begun is refunded.
   const isIdle = ({ permit }: Reservation): boolean =>
-    refundsPauses(turn.state) && permits.some(({ name, isUnused }) => name === permit && isUnused);
+    refunds && permits.some(({ name, isUnused }) => name === permit && isUnused);
   // Report the actual usage now: the handler may have finished, and the invocation then ends
   // without another attempt.
   const settles: Return["settles"] = {

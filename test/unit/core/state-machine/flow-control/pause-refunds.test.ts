@@ -51,21 +51,24 @@ test("a step that has ended pays once, if its call is paused before the release"
   expect([await spent(), await world.leftRows()]).toEqual([10, []]);
 });
 
+const CUT_OFF = { kind: "pause", cause: undefined, isAskedFor: true } as const;
+
 test.each([
-  ["has not begun", true, [], 0, 10],
-  ["has begun", true, [run(2)], 10, 20],
-  ["has not begun, in format 7,", undefined, [], 10, 20],
-] as const)("the permit of a step that %s at a pause", async (_, refunds, steps, paused, ended) => {
-  const { world, spent, pause, resume } = await open(refunds);
+  ["has not begun", true, [suspend(9)], 0, 10],
+  ["has begun", true, [run(2), suspend(2)], 10, 20],
+  ["may have begun unseen", true, [CUT_OFF], 10, 20],
+  ["has not begun, in format 7,", undefined, [suspend(9)], 10, 20],
+] as const)("the permit of a step that %s at a pause", async (_, refunds, last, paused, ended) => {
+  const { world, spent, resume } = await open(refunds);
   await world.call("a", {});
   await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
-  await world.attempt("a", STARTED, ...steps);
+  await world.apply({ kind: "pause-invocation", ...OF_CALL, afterStep: true });
 
-  await pause(undefined);
+  await world.attempt("a", STARTED, ...last);
   expect(await spent()).toBe(paused);
   await resume();
   const release = { kind: "release", permit: `${local("a")}.1`, used: [] } as const;
-  await world.attempt("a", STARTED, ...(steps.length > 0 ? [] : [run(2)]), runResult(2));
+  await world.attempt("a", STARTED, ...(last.length > 1 ? [] : [run(2)]), runResult(2));
   await world.attempt("a", permitCall(release, 3, false), output(), END);
 
   expect([await spent(), await world.leftRows()]).toEqual([ended, []]);
