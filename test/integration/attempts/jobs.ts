@@ -93,7 +93,10 @@ const jobs = restate.service({
     },
     /** A long step overlaps its others, so it never suspends by itself. */
     async overlapping(context: restate.Context, name: string) {
-      await Promise.all([shapes.awaited(context, name), step(context, `${name} long`)]);
+      const long = step(context, `${name} long`);
+      await restate.RestatePromise.race([long, step(context, name)]);
+      await context.run("next", () => count(`${name} next`));
+      await long;
       return name;
     },
     busy: stepEvery(5),
