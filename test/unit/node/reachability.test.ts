@@ -54,3 +54,25 @@ test("twenty deployments for which calls wait are probed every second", async ()
   expect(seen).toEqual(["down at 1000", "up at 2000", "down at 4000"]);
   expect(reach.vitals.doubted).toHaveLength(16);
 });
+
+test("a deployment that the other machines reach is not probed every second", async () => {
+  const vitals = { doubted: [], reached: ["dp_1"] };
+  const fitness = { peers: () => [2, 3].map((nodeId) => ({ nodeId, vitals })) };
+  let nowMs = 0;
+  const probedAtMs: number[] = [];
+  const reach = new DeploymentReachability({
+    clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
+    connecting: () => [],
+    awaited: () => ["dp_1" as DeploymentId],
+    onReached: () => undefined,
+    onFailed: () => undefined,
+    probe: async () => probedAtMs.push(nowMs) < 0,
+  });
+
+  for (nowMs = 1_000; nowMs <= 3_000; nowMs += 1_000) {
+    reach.tick({ ...ASKING, fitness } as unknown as Cluster);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  expect(probedAtMs).toEqual([1_000, 3_000]);
+});

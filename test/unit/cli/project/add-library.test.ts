@@ -121,6 +121,7 @@ test.each<[Files, Partial<AddOptions>, RegExp]>([
   [UV, { python: "python" }, /--python is for pip/],
   [{ ...NPM, "package.json": "{ a" }, {}, /Cannot read .*package.json/],
   [{ ...NPM, "package.json": "[]" }, {}, /not a JSON object/],
+  [{ ...NPM, "package.json": "7" }, {}, /not a JSON object/],
   [{ ...UV, "pyproject.toml": "[a" }, {}, /Cannot read .*pyproject.toml/],
   [{ "requirements.txt": Buffer.from("# é", "latin1") }, {}, /line 1 is not UTF-8/],
 ])("an app with %j and the options %j is refused with %s", (files, options, message) => {

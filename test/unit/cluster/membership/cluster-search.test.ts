@@ -15,6 +15,7 @@ import {
   type ProvisioningMode,
 } from "../../../../cluster/membership/founder-choice.ts";
 import type { NodeRegistration } from "../../../../cluster/membership/register-node.ts";
+import { stub } from "../../stub.ts";
 import { surroundings } from "../fakes.ts";
 
 const SEED = "http://node-1:5122";
@@ -229,4 +230,16 @@ test.each([
 
   expect(reported["START_WAITS"]?.[0]?.detail).toContain(reason);
   expect(JSON.stringify(warnings)).toContain(reason);
+});
+
+test("a machine counts once, also if its own address is among the silent seeds", () => {
+  const search = new ClusterSearch(
+    stub({
+      seedAddresses: [SEED, "http://node-2:5122", "http://node-3:5122"],
+      choice: { self: { address: SEED }, candidates: () => [{ address: "http://node-2:5122" }] },
+      clock: { monotonicMs: () => 0 },
+    }),
+  );
+
+  expect(search.countMachines()).toBe(3);
 });

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { nodeCanLead, replicaCanLead } from "../../../../cluster/placement/node-report.ts";
+import {
+  isChangingLeader,
+  nodeCanLead,
+  replicaCanLead,
+} from "../../../../cluster/placement/node-report.ts";
 import { stub } from "../../stub.ts";
 
 test.each([
@@ -22,4 +26,14 @@ test.each([
   const replicas = [{ partitionId: 0, replicaId: 2, voters: [1, 2], ...change }];
 
   expect(replicaCanLead(stub({ replicas }), 0)).toBe(can);
+});
+
+test.each([
+  [{ role: "candidate" }, true],
+  [{ role: "follower", leaderNode: 1 }, true],
+  [{ role: "follower", leaderNode: 2 }, false],
+])("a group with only the replica %j is changing its leader: %s", (replica, isChanging) => {
+  const report = { nodeId: 1, replicas: [{ partitionId: 0, ...replica }] };
+
+  expect(isChangingLeader(stub([report]))).toBe(isChanging);
 });

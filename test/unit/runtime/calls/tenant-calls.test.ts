@@ -249,3 +249,19 @@ test("a scope with a level of its own waits under the rule for all scopes", asyn
   expect(await partition.status(third)).toBe("invoked");
   expect(coordinatorIdOf("@model/ada")).toBe(coordinatorIdOf("model"));
 });
+
+test.each([
+  ["refuse", 1],
+  ["join", 2],
+])(
+  "two tenants outside their scopes have singletons of the mode %s in %i groups",
+  (mode, count) => {
+    const source = { flow: { group: { policy: { mode } } }, allowsWaits: () => true };
+    const ids = ["acme", "globex"].map((tenant) => {
+      const call = { target: { service: "Service", handler: "run" }, tenant };
+      return withCallGroup(stub({ flow: {} }), stub(source), stub(call)).flow.group?.id;
+    });
+
+    expect(new Set(ids).size).toBe(count);
+  },
+);

@@ -265,3 +265,15 @@ test.for([
 
   expect(await Promise.race([verdict, nextTurn("still waits")])).toBeUndefined();
 });
+
+test("a leader whose replica is moving away compares its own digest too", async () => {
+  const replicas = new Replicas();
+  replicas.peer = { digest: "other", restMs: 0 };
+  const verdicts: string[] = [];
+  replicas.lead({ nodes: () => [2, 3], onVerdict: ({ kind }) => void verdicts.push(kind) });
+
+  await replicas.world.runFor(FIRST_MS + 10);
+
+  expect(verdicts).not.toEqual([]);
+  expect(verdicts).not.toContain("equal");
+});
