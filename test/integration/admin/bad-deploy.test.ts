@@ -88,3 +88,14 @@ test("a callee that has failed with its caller charges once after the restart", 
   await whenCounted("unfinished", 0);
   expect(charges.filter((order) => order === "nested")).toHaveLength(1);
 });
+
+test("a rerun without --step says that all steps run again", async () => {
+  await deploy({ isBad: true });
+  const { json } = await exchange("POST", `${node.ingress}/Payments/charge/send`, "single");
+  await whenCounted(`failed id:${json.invocationId}`, 1);
+
+  const words = ["invocations", "rerun", json.invocationId, "--dry-run"];
+  const { stdout, stderr } = await runBuilt(words, { env: { RESTATE_ADMIN_URL: node.admin } });
+
+  expect(stdout + stderr).toContain("All of its steps run again");
+});

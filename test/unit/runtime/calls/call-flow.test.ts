@@ -115,14 +115,6 @@ describe("a call", () => {
     expect(limitOf('{ "tenant": 9007199254740993 }')).toBe("openai/9007199254740993");
   });
 
-  test("keeps a fixed part that looks like a hash", async () => {
-    const { register, flowOf } = await start();
-    const account = "0123456789abcdef".repeat(2);
-    await register({ "stet.limit": `${account}/{$.tenant}` });
-
-    expect(flowOf(Buffer.from('{"tenant":"acme"}'))?.limit).toBe(`${account}/acme`);
-  });
-
   test("has the priority of its handler, else of its header, else none", async () => {
     const { register, flowOf, resolve } = await start();
     const urgent: Header[] = [["Stet-Priority", "1"]];

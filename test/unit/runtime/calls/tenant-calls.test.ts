@@ -32,12 +32,13 @@ import { stub } from "../../stub.ts";
 const sources = { clock: new FakeClock(), random: new CountingRandom() };
 const features = ALL_FLOW_FEATURES;
 const HEX = "0123456789abcdef".repeat(2);
+const ACCOUNT = "f".repeat(32);
 const OF_ACME = { target: { service: "Caller", handler: "run", scope: "acme" }, tenant: "acme" };
 const DECLARED = ["initech", "sms/*"].map((pattern) => ({ pattern, concurrency: 1 }));
 const LIMITS = {
   ...{ model: "model/{scope}", forTenant: "model/{$.id}" },
   ...{ mail: "mail/{$.id}", own: "{scope}/slow" },
-  ...{ vendor: "{$.id}", vendorOfScope: "{$.id}/{$.id}" },
+  ...{ vendor: "{$.id}", vendorOfScope: "{$.id}/{$.id}", account: `${ACCOUNT}/{scope}` },
 };
 
 async function register(format = 8) {
@@ -97,6 +98,7 @@ test.each([
   [7, "model", "sms", undefined, undefined, "model/sms"],
   [8, "forTenant", HEX, HEX, undefined, `model/${HEX}`],
   [8, "mail", "acme", "acme", undefined, `mail/${shortHexHashOf(HEX)}`],
+  [8, "account", "acme", "acme", undefined, `${ACCOUNT}/acme`],
   [8, "own", "mail", "mail", "@mail", "@mail/slow"],
   [7, "own", "mail", undefined, undefined, "mail/slow"],
   [7, "mail", "acme", undefined, undefined, `mail/${HEX}`],
