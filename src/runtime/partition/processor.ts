@@ -199,7 +199,8 @@ export class PartitionProcessor implements StateMachine {
       const commands = this.#proposed.map(({ record }) => record.command);
       const reports = commands.filter((command) => command.kind === "attempt-event");
       // The node that has forwarded a report sends it again itself.
-      this.carried.begin(reports.filter(({ requestId }) => requestId === undefined));
+      const own = reports.filter(({ requestId }) => requestId === undefined);
+      this.carried.begin(own, this.appliedIndex);
       before.close(this.carried);
     } else before?.close();
     this.tap = undefined;
@@ -353,8 +354,9 @@ export class PartitionProcessor implements StateMachine {
 
   async restore(chunks: AsyncIterable<Uint8Array>, index: number): Promise<void> {
     assert(this.#leader === undefined, "a leader is never sent an image");
-    this.carried.abandon();
+    this.carried.beforeImage();
     this.#store = await this.#options.images.restore(this.#store, chunks, index);
+    await this.carried.afterImage(this.#store);
     // The image has skipped the records at which comparisons may wait.
     this.digests.note(index, Promise.resolve(undefined));
     this.#options.services.changes.notifyAllChanged();

@@ -113,6 +113,8 @@ export type AttemptInputEvent =
   /** The handler should suspend as soon as none of its steps runs. */
   | { readonly kind: "suspension-wanted"; readonly withholds?: boolean }
   | { readonly kind: "stop-withholding" }
+  /** The replica has skipped the records that had these signals, and perhaps other messages. */
+  | { readonly kind: "fell-behind"; readonly signals: readonly JournalEntry[] }
   | { readonly kind: "close-request" }
   | { readonly kind: "abort-timeout" }
   | { readonly kind: "out-of-memory" }
@@ -180,7 +182,7 @@ export interface Attempt {
    * - `last-steps`: withholding begins when the handler announces another step. Before protocol 7,
    *   it might otherwise wait unnoticed for a result, and never start a step that it has announced.
    * - `withholding`: the handler gets no more messages, and so starts no more steps.
-   * - `behind`: too much was withheld to keep, so it can get no later message either.
+   * - `behind`: messages were skipped or were too many to keep, so it can get no later one either.
    * - `cancelled`: nothing is withheld any more, since compensations have to run through.
    */
   suspension: "wanted" | "last-steps" | "withholding" | "behind" | "cancelled" | undefined;

@@ -160,7 +160,11 @@ export class AttemptStream
 
   /** Whether a `ctx.run` step of the handler may be running. */
   get isInStep(): boolean {
-    return hasRunningStep(this.#attempt) || this.#request?.hidesSteps === true;
+    return hasRunningStep(this.#attempt) || this.hidesSteps;
+  }
+
+  get hidesSteps(): boolean {
+    return this.#request?.hidesSteps === true;
   }
 
   /** True while a part of a long journal is unwritten. */
@@ -278,6 +282,16 @@ export class AttemptStream
     this.#advanceAndSettle({ kind: "stop-withholding" });
   }
 
+  /** The index of the first journal entry that the handler may lack. */
+  get nextEntryIndex(): number {
+    return this.#attempt.lastEntryIndex + 1;
+  }
+
+  /** Sends nothing more, since messages are missing. `signals` are those from `nextEntryIndex`. */
+  fallBehind(signals: readonly JournalEntry[]): void {
+    this.#advanceAndSettle({ kind: "fell-behind", signals });
+  }
+
   #endRequestFor(event: AttemptInputEvent): void {
     if (this.#attempt.phase !== "live") return;
     const isFirst = this.#attempt.suspension === undefined;
@@ -289,7 +303,7 @@ export class AttemptStream
   /** Stops reporting the handler's events, and gives the handler a short time to end. */
   abandon(): void {
     if (this.#isClosed) return;
-    const isUnsent = !this.#attempt.hasHead && this.#request?.hidesSteps !== true;
+    const isUnsent = !this.#attempt.hasHead && !this.hidesSteps;
     if (isUnsent || this.isReplaying) {
       // The request may not be fully sent yet. Close the stream, so that it never is.
       this.close();
@@ -423,7 +437,7 @@ export class AttemptStream
    * stop the function, only lose its result.
    */
   get isMute(): boolean {
-    return this.#isHeldUp || this.#request?.hidesSteps === true;
+    return this.#isHeldUp || this.hidesSteps;
   }
 
   onTimeout(timeout: StreamTimeout): void {

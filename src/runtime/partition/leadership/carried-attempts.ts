@@ -1,8 +1,9 @@
 import { sleep } from "#async/sleep";
 import { hasCode } from "#core/errors/index";
-import type { InvocationId } from "#core/model/index";
+import { type InvocationId, NOTIFICATION_TYPES } from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
-import type { Effect } from "#core/state-machine/index";
+import { type Effect, entriesOfTypes } from "#core/state-machine/index";
+import type { PartitionStore } from "#runtime/partition-store/index";
 import { type AttemptReport, isOfAttempt } from "./attempt-reports.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import { dispatchToAttempt } from "./dispatch-to-invoker.ts";
@@ -15,6 +16,7 @@ import type { LeaderServices } from "./leader-services.ts";
 const FORWARD_MS_MAX = 3_600_000;
 /** The pause after a refusal, as when the leader's log is full, and while there is no leader. */
 const RETRY_MS = { refused: 100, unavailable: 1_000 } as const;
+const SIGNALS = entriesOfTypes(NOTIFICATION_TYPES.signal);
 
 /**
  * Lets the attempts of a replica finish after it has stopped leading, so that no step runs twice.
@@ -32,6 +34,8 @@ export class CarriedAttempts {
   readonly #reports = new Map<InvocationId, AttemptReport[]>();
   /** False if the invoker certainly carries nothing, which spares followers a lookup. */
   #mayCarry = false;
+  /** The last log index that this replica has applied as the leader. */
+  #ledUntil = 0;
   #isClosed = false;
 
   constructor(partitionId: number, services: LeaderServices) {
@@ -41,8 +45,7 @@ export class CarriedAttempts {
 
   /** Returns the invocations whose attempts are open, or have reports on their way. */
   ids(): InvocationId[] {
-    const open = this.#mayCarry ? this.#services.invoker.carried.of(this.#partitionId) : [];
-    return [...new Set([...open, ...this.#reports.keys()])];
+    return [...new Set([...this.#openIds(), ...this.#reports.keys()])];
   }
 
   get hasReports(): boolean {
@@ -53,7 +56,8 @@ export class CarriedAttempts {
    * Called when a leadership ends.
    * @param unapplied its reports that are in the log or lost, in the order of their proposal
    */
-  begin(unapplied: readonly AttemptReport[]): void {
+  begin(unapplied: readonly AttemptReport[], appliedIndex: number): void {
+    this.#ledUntil = appliedIndex;
     this.#mayCarry = true;
     for (const report of unapplied) this.forward(report);
   }
@@ -82,15 +86,44 @@ export class CarriedAttempts {
     }
   }
 
+  /** Ends the attempts that still read their journals from the store. They run no step yet. */
+  beforeImage(): void {
+    const { invoker } = this.#services;
+    for (const id of this.#openIds()) if (invoker.streamOf(id)?.isReplaying) invoker.cutOff(id);
+  }
+
+  /**
+   * An image skips the records that had messages for the attempts. Their steps still finish, and
+   * then their handlers suspend. An attempt that was ended or replaced meanwhile is cut off.
+   */
+  async afterImage(store: Pick<PartitionStore, "readStored">): Promise<void> {
+    const { invoker } = this.#services;
+    for (const id of this.#openIds()) {
+      const stream = invoker.streamOf(id);
+      if (stream === undefined) continue;
+      const signals = await store.readStored(({ invocations, journals }) => {
+        const status = invocations.get(id);
+        if (status?.kind !== "invoked") return undefined;
+        if (Math.max(status.token, status.leadership ?? 0) > this.#ledUntil) return undefined;
+        return journals.select(id, { from: stream.nextEntryIndex, filter: SIGNALS });
+      });
+      if (signals === undefined) invoker.cutOff(id);
+      else stream.fallBehind(signals);
+    }
+  }
+
   /** Gives up the open attempts, since this replica can no longer tell them what the log has. */
   abandon(): void {
-    const { invoker } = this.#services;
-    if (this.#mayCarry) for (const id of invoker.carried.of(this.#partitionId)) invoker.cutOff(id);
+    for (const id of this.#openIds()) this.#services.invoker.cutOff(id);
   }
 
   close(): void {
     this.#isClosed = true;
     this.abandon();
+  }
+
+  #openIds(): InvocationId[] {
+    return this.#mayCarry ? this.#services.invoker.carried.of(this.#partitionId) : [];
   }
 
   async #sendAll(id: InvocationId, reports: AttemptReport[]): Promise<void> {

@@ -140,13 +140,6 @@ test("a new leader reads an inherited call only behind its fence", async () => {
 test.each<[string, (processor: PartitionProcessor) => unknown]>([
   ["diverges", (processor) => processor.quarantine()],
   ["closes", (processor) => processor.close()],
-  [
-    "gets an image",
-    async (processor) => {
-      const image = await processor.snapshot();
-      await processor.restore(image.chunks(), image.index);
-    },
-  ],
 ])("a replica that %s gives up the attempts that it carries", async (_, act) => {
   const { group, invoker, processor } = await start();
   await group.elect(undefined);

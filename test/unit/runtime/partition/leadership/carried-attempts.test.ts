@@ -49,7 +49,7 @@ function follow(decryptor?: object) {
 test("the reports of attempts travel in order, and are listed until they are applied", async () => {
   const { carried, invoker, pass, sent } = follow();
 
-  carried.begin([reportOf(1), reportOf(2), reportOf(3, B), reportOf(4, B, [])]);
+  carried.begin([reportOf(1), reportOf(2), reportOf(3, B), reportOf(4, B, [])], 10);
   expect([carried.ids(), carried.hasReports, sent()]).toEqual([[A, B], true, []]);
   await pass();
 
@@ -63,7 +63,7 @@ test("an attempt whose report comes too late is cut off, and sends no more", asy
   const { carried, invoker, forward, pass, sent } = follow();
   forward.mockResolvedValue({ kind: "not-found" });
 
-  carried.begin([reportOf(1), reportOf(2), reportOf(3, B)]);
+  carried.begin([reportOf(1), reportOf(2), reportOf(3, B)], 10);
   await pass();
 
   expect([sent(), new Set(invoker.cutOff.mock.calls.flat())]).toEqual([[1, 3], new Set([A])]);
@@ -75,7 +75,7 @@ test.each([
 ] as const)("after %s a report is sent every %i ms, for an hour", async (code, pauseMs) => {
   const { carried, invoker, forward, pass, sent } = follow();
   forward.mockRejectedValue(new ServerError(code, "no"));
-  carried.begin([reportOf(1)]);
+  carried.begin([reportOf(1)], 10);
   await pass();
 
   vi.setSystemTime(3_600_000 - 2 * pauseMs);
@@ -86,7 +86,7 @@ test.each([
 
 test("a closed replica cuts its attempts off, and sends nothing", async () => {
   const { carried, invoker, pass, sent } = follow();
-  carried.begin([reportOf(1)]);
+  carried.begin([reportOf(1)], 10);
 
   carried.close();
   carried.forward(reportOf(2, B));
@@ -109,7 +109,7 @@ test.each([
   ["or ends if that is unreadable", { entry: () => JSON.parse("") }, [], [[A]]],
 ])("a carried attempt gets its notification %s", (_, decryptor, notified, aborted) => {
   const { carried, invoker } = follow(decryptor);
-  carried.begin([]);
+  carried.begin([], 10);
 
   carried.dispatch(EFFECTS);
 
@@ -122,7 +122,7 @@ test.each([
 
 test("a replica leaves the invoker alone once that carries nothing", () => {
   const { carried, invoker } = follow();
-  carried.begin([]);
+  carried.begin([], 10);
   invoker.carried.count = 0;
   carried.dispatch([]);
 
@@ -134,4 +134,36 @@ test("a replica leaves the invoker alone once that carries nothing", () => {
     [],
     [],
   ]);
+});
+
+test.each([true, false])("before an image, an attempt that replays (%s) ends", (isReplaying) => {
+  const { carried, invoker } = follow();
+  Object.assign(invoker, { streamOf: () => ({ isReplaying }) });
+  carried.begin([], 10);
+
+  carried.beforeImage();
+
+  expect(invoker.cutOff.mock.calls).toEqual(isReplaying ? [[A]] : []);
+});
+
+test.each([
+  ["is as this leader left it", { kind: "invoked", token: 10, leadership: 10 }, false],
+  ["has no report yet", { kind: "invoked", token: 3 }, false],
+  ["was resumed", { kind: "invoked", token: 11 }, true],
+  ["has a later leader's report", { kind: "invoked", token: 3, leadership: 11 }, true],
+  ["has ended", { kind: "completed" }, true],
+  ["is gone", undefined, true],
+])("if in an image a call %s, its attempt is cut off or goes on", async (_, status, isCutOff) => {
+  const { carried, invoker } = follow();
+  const stream = { nextEntryIndex: 4, fallBehind: vi.fn() };
+  Object.assign(invoker, { streamOf: () => stream });
+  const journals = { select: (_id: string, { from }: { from: number }) => [`from ${from}`] };
+  const state = { invocations: { get: () => status }, journals };
+  carried.begin([], 10);
+
+  await carried.afterImage(stub({ readStored: (query: (it: object) => unknown) => query(state) }));
+
+  expect([invoker.cutOff.mock.calls, stream.fallBehind.mock.calls]).toEqual(
+    isCutOff ? [[[A]], []] : [[], [[["from 4"]]]],
+  );
 });
