@@ -6,7 +6,7 @@ import { FLAG, FRAME } from "#http2/protocol";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 import type { Transport } from "#runtime/invoker/transport/transport";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
-import { type Peer, Recorder, startHttp1, startHttp2 } from "./peers.ts";
+import { type Peer, Recorder, startHttp2 } from "./peers.ts";
 import { startRawHttp2 } from "./raw-http2.ts";
 
 let peer: Peer;
@@ -173,24 +173,4 @@ describe("a connection that was forgotten on the way", () => {
     expect(transport.stats()).toMatchObject({ streamsQueued: 1, hasFreeSlots: true });
     await waiting;
   });
-});
-
-test("a request on a kept HTTP/1.1 connection that closes under it is sent again", async () => {
-  const requests: (number | undefined)[] = [];
-  peer = await startHttp1((request, response) => {
-    requests.push(request.socket.remotePort);
-    // The second request meets a server that is just closing what it kept.
-    if (requests.length === 2) request.socket.destroy();
-    else request.resume().on("end", () => response.end("answer"));
-  });
-  proxy = await startDelayProxy({ targetPort: peer.port });
-  connectThrough("http1");
-  await exchange(Buffer.alloc(10));
-
-  const next = await exchange(Buffer.alloc(10));
-
-  expect(next.body.toString()).toBe("answer");
-  expect(requests).toHaveLength(3);
-  expect(requests[1]).toBe(requests[0]);
-  expect(requests[2]).not.toBe(requests[0]);
 });

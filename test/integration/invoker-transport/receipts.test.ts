@@ -15,12 +15,12 @@ async function connect(
   const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const transport = createTransport({ uri, protocol: "http1" });
   onTestFinished(() => transport.close().then(() => void server.close()));
-  return () =>
+  return ({ method = "POST", wantsReceipt = true } = {}) =>
     new Promise<readonly unknown[]>((resolve) => {
       const heard: unknown[] = [];
-      const onReceived = () => heard.push("receipt");
+      const onReceived = wantsReceipt ? () => heard.push("receipt") : undefined;
       const stream = transport.open(
-        { method: "POST", path: "/", headers: [], onReceived },
+        { method, path: "/", headers: [], onReceived },
         {
           onHead: (status) => heard.push(status),
           onData: () => undefined,
@@ -28,7 +28,7 @@ async function connect(
           onError: ({ code }) => resolve([...heard, code]),
         },
       );
-      stream.write(Uint8Array.of(1));
+      if (method === "POST") stream.write(Uint8Array.of(1));
       stream.end();
     });
 }
@@ -103,4 +103,18 @@ test("neither is one that could ask a proxy for no receipt", async () => {
   await ask();
 
   expect([await ask(), count]).toEqual([["CONNECTION_LOST"], 1]);
+});
+
+test.each([
+  ["a call whose receipt is missing is sent again", {}, [200], 3],
+  ["so is a GET", { method: "GET", wantsReceipt: false }, [200], 3],
+  ["any other call fails, since it may have run", { wantsReceipt: false }, ["CONNECTION_LOST"], 2],
+])("if a kept connection closes, %s", async (_, options, heard, requestCount) => {
+  let count = 0;
+  const answer: RequestListener = (request, response) =>
+    ++count === 2 ? request.socket.destroy() : response.end();
+  const ask = await connect(answer, answer);
+  await ask({ wantsReceipt: false });
+
+  expect([await ask(options), count]).toEqual([heard, requestCount]);
 });

@@ -41,13 +41,10 @@ import { AddressSpread, Route } from "./workers/address-spread.ts";
 
 /**
  * Idle time after which a keep-alive connection is not reused, whatever the settings. HTTP/1.1 has
- * no ping to detect that a middlebox has dropped the connection.
+ * no ping, and many servers close theirs after 5 s, which would fail a request that is on its way.
  */
-const KEPT_IDLE_MS_MAX = 10_000;
-/**
- * If a reused connection closes within this time after a request was sent, assume that the peer was
- * already closing it.
- */
+const KEPT_IDLE_MS_MAX = 4_000;
+/** A receipt takes less time than this. */
 const CLOSING_MS_MAX = 1000;
 
 /**
@@ -114,7 +111,6 @@ export class Http1Transport implements Transport {
         this.#continues.noteResponse(onReceived !== undefined, response, performance.now());
       });
       if (onReceived !== undefined) stream.awaitContinue(sent, onReceived);
-      else if (request.onReceived !== undefined) stream.assumeReceipt();
       stream.start(sent, this.#options.connectTimeoutMs, request.whenSendable);
       if (request.takesBrokenHead === true) stream.takeBrokenHead();
     } catch (cause) {
@@ -188,7 +184,7 @@ class Http1Stream implements RequestStream {
   readonly #openedAtMs = performance.now();
   #startedAtMs: number | undefined;
   #sentAtMs = Number.NEGATIVE_INFINITY;
-  #isReceived = false;
+  #awaitsReceipt = false;
   #isConnecting = false;
   /** True while the socket holds the request back. The request's end would uncork it. */
   #isCorked = false;
@@ -265,8 +261,9 @@ class Http1Stream implements RequestStream {
    * `start`, so that the caller never sees the 417.
    */
   awaitContinue(request: ClientRequest, onReceived: () => void): void {
+    this.#awaitsReceipt = true;
     request.once("continue", () => {
-      this.#isReceived = true;
+      this.#awaitsReceipt = false;
       if (!this.#isOver) onReceived();
     });
     request.on("response", ({ statusCode }) => {
@@ -274,14 +271,6 @@ class Http1Stream implements RequestStream {
       const message = "The deployment refuses the header Expect";
       this.fail(new TransportError("STREAM_REFUSED", message, { retrySafe: true }));
     });
-  }
-
-  /**
-   * A request that a rate or budget counts may be running without a receipt, if it could ask for
-   * none. Its loss then fails the attempt, since a silent resend would run it again for free.
-   */
-  assumeReceipt(): void {
-    this.#isReceived = true;
   }
 
   takeBrokenHead(): void {
@@ -411,11 +400,12 @@ class Http1Stream implements RequestStream {
   }
 
   /**
-   * Whether the request has had neither a response nor 100 Continue, and was sent so recently that
-   * its reused connection was probably already closing.
+   * Whether the request has met a reused connection that was closing, and can be sent again. Only a
+   * missing receipt shows that no handler has run, since a worker that crashes closes it too.
    */
   #metClosingConnection(): boolean {
-    const isUnanswered = this.#response === undefined && !this.#isReceived;
+    const isHarmless = this.#awaitsReceipt || this.#request?.method === "GET";
+    const isUnanswered = this.#response === undefined && isHarmless;
     return isUnanswered && performance.now() - this.#sentAtMs < CLOSING_MS_MAX;
   }
 
