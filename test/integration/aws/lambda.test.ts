@@ -288,6 +288,30 @@ test("after a kill, the next call of the key waits until the function has return
 const SERVICE = "lambda service returned error: service error:";
 const CRASH = '{"errorType":"Sandbox.Timedout"}';
 
+test("a call does not move while the function that would pin it still runs", async () => {
+  const [started, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const bad: LambdaFunction = async (event, context) => {
+    if (!`${event.path}`.endsWith("/discover")) {
+      started.resolve();
+      await gate.promise;
+    }
+    return await functionOf("Moved")(event, context);
+  };
+  await deploy("MovedBad", {}, bad);
+  const id = (await call("Moved/a/order/send", 200))["invocationId"];
+  await started.promise;
+  const good = await deploy("MovedGood", {}, functionOf("Moved"));
+  const row = async () => (await rows(`SELECT * FROM sys_invocation WHERE id = '${id}'`))[0];
+  const move = async () => (await ask(`PATCH /invocations/${id}/resume?deployment=latest`)).status;
+  await ask(`PATCH /invocations/${id}/pause`);
+
+  const early = await move();
+  gate.resolve();
+  await vi.waitUntil(async () => (await row())?.["status"] === "paused", PATIENTLY);
+
+  expect([early, await move(), (await row())?.["pinned_deployment_id"]]).toEqual([409, 200, good]);
+});
+
 test.concurrent.for<[string, MockAnswer, string]>([
   [
     "Throttled",

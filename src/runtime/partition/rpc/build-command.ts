@@ -43,8 +43,8 @@ export interface CommandBuildContext {
   readonly format: number;
   /** The timestamp that this leader assigned to the last request to trigger a schedule. */
   readonly triggers: { lastMs: number };
-  /** Waits while a handler may run outside steps, at most a little longer than a pause does. */
-  awaitStepOrEnd(id: InvocationId): Promise<void>;
+  /** Waits while a handler may run outside steps. Resolves with true if its steps are hidden. */
+  awaitStepOrEnd(id: InvocationId): Promise<boolean>;
 }
 
 export interface CommandOrigin {
@@ -125,7 +125,13 @@ export function buildLogCommand(
         const build = () => buildResume(request, context, status);
         // An attempt outside steps would pin the call to its old deployment, or finish there.
         if (!isPausing || request.deployment.kind === "keep") return build();
-        return context.awaitStepOrEnd(request.invocationId).then(build);
+        const refuseIfUnpinned = (later: InvocationStatus) =>
+          later.kind === "invoked" && later.pin === undefined ? NOT_MOVABLE : build();
+        return context
+          .awaitStepOrEnd(request.invocationId)
+          .then((isHidden) =>
+            isHidden ? withStatus(context, request.invocationId, refuseIfUnpinned) : build(),
+          );
       });
     case "restart-invocation":
       return withStatus(context, request.invocationId, (status) =>
@@ -241,6 +247,10 @@ function wouldUseRemoved(schema: SchemaView, { kind, metadata }: InvocationStatu
 
 const UNSUPPORTED_RESTART: BuiltCommand = {
   reply: { kind: "refused", reason: { kind: "unsupported-restart" } },
+};
+
+const NOT_MOVABLE: BuiltCommand = {
+  reply: { kind: "refused", reason: { kind: "deployment-not-changeable" } },
 };
 
 const DEPLOYMENT_NOT_FOUND: BuiltCommand = {
