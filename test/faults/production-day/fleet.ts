@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { poll } from "../harness.ts";
 import { type Aftermath, busiest, type DayEvent, type Scene } from "./events.ts";
 import { readHealth } from "./health.ts";
-import type { Site } from "./site.ts";
+import { insist, type Site } from "./site.ts";
 import { DEPLOYMENTS, type Deployment, FLEETS, hasLongSteps, type Worker } from "./workers.ts";
 
 /** These get a sick worker and a crashing call. */
@@ -114,7 +114,12 @@ export const FLEET_EVENTS: readonly DayEvent[] = [
   {
     name: "paused-calls",
     isOfFleet: true,
-    prepare: startFleets,
+    async prepare(site) {
+      await startFleets(site);
+      // Where all hosts share two busy cores, a query process starts later than the jobs end.
+      for (const { addresses } of site.cluster.nodes)
+        await insist(() => site.listPaused("%", addresses.admin));
+    },
     async strike(scene) {
       const stop = scene.bursts.steady(CHANGING, "jobOnce");
       const checks = CHANGING.map((deployment) => pauseAndResume(scene, deployment));

@@ -116,6 +116,7 @@ const ofBadLink = (name: string): RegExp =>
     BEHIND,
     /pings were late|keeps breaking|talk through a third/,
     new RegExp(`"${name}(?:\\.\\d+)?"\\): The audit log is unavailable`),
+    new RegExp(`"${name}(?:\\.\\d+)?"\\), [^:]+: This node cannot reach the leader`),
   );
 
 export const HALF_BROKEN: readonly DayEvent[] = [

@@ -322,10 +322,10 @@ export class Site {
   }
 
   /** Returns the ids of the paused calls, of all handlers or of one. */
-  async listPaused(target = "%"): Promise<readonly string[]> {
+  async listPaused(target = "%", admin = "stet:9070"): Promise<readonly string[]> {
     const query = `SELECT id FROM sys_invocation WHERE status = 'paused' AND target LIKE '${target}'`;
     const json = "application/json";
-    const answer = await fetch("http://stet:9070/query", {
+    const answer = await fetch(`http://${admin}/query`, {
       method: "POST",
       headers: { ...bearer(this.tokens?.admin), "content-type": json, accept: json },
       body: JSON.stringify({ query }),
