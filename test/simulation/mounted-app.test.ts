@@ -196,6 +196,17 @@ test("a handler with its own limit shares the bound, which an operator's rule ra
   });
 });
 
+test("a raised bound starts the calls that wait for it, although no other arrives", async () => {
+  const app = await App.start(1);
+  await app.send("Mail/rated", 12);
+  await app.bank.world.runFor(SECOND);
+
+  await app.manage("PUT /limits/rules", [{ pattern: "app.Mail", limits: { concurrency: 5 } }]);
+  await app.bank.world.runFor(SECOND);
+
+  expect([app.busyMax, app.done]).toEqual([5, []]);
+});
+
 test("rules for all scopes do not apply to an app", async () => {
   const app = await App.start(1);
   const rules = ["*", "*/*"].map((pattern) => ({ pattern, limits: { concurrency: 1 } }));
