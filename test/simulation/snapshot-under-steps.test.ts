@@ -33,9 +33,10 @@ async function startShop() {
   await world.runFor(10_000);
   const former = assertPresent(leaderOf(cluster.servers, 0), "the partition is led");
   const others = cluster.servers.filter((server) => server !== former);
+  const other = assertPresent(others[0], "there are three nodes");
   const ask = async (port: "ingress" | "admin", method: string, path: string) => {
     const json = method === "POST" ? { json: 0 } : {};
-    const answer = await world.settle(others[0]?.ask({ port, method, path, ...json }), 600_000);
+    const answer = await world.settle(other.ask({ port, method, path, ...json }), 600_000);
     return Buffer.from(answer?.body ?? "").toString();
   };
   const id = JSON.parse(await ask("ingress", "POST", "/Shop/order/send")).invocationId;
@@ -68,7 +69,9 @@ async function startShop() {
   /** Sends a heartbeat as the first attempt does, and returns what the cluster says of that. */
   async function stateOfStep() {
     const names = ["x-restate-invocation-id", "stet-heartbeat", "stet-attempt"];
-    const headers = Object.fromEntries(attempts[0]?.headers.filter(([it]) => names.includes(it)));
+    const headers = Object.fromEntries(
+      attempts[0]?.headers.filter(([it]) => names.includes(it)) ?? [],
+    );
     const request = { port: "ingress", method: "POST", path: "/stet.heartbeat", headers } as const;
     return (await world.settle(former.ask(request), 10_000))?.headers.get("stet-attempt-state");
   }
@@ -88,9 +91,9 @@ test("a step finishes once, although its node installs a snapshot", async () => 
 });
 
 test.each([
-  ["cancel", "cancelled", "Cancelled"],
+  ["cancel", "running", "Cancelled"],
   ["kill", "ended", "killed"],
-])("a step hears of a %s that only the snapshot has", async (operation, state, message) => {
+])("a handler hears of a %s that only the snapshot has", async (operation, state, message) => {
   const { starts, skip, hang, result, stateOfStep } = await startShop();
 
   await skip(hang, operation);

@@ -46,8 +46,6 @@ export function advanceAttempt(
       return suspendBetweenSteps(attempt, event.withholds === true);
     case "stop-withholding":
       return stopWithholding(attempt, "wanted");
-    case "fell-behind":
-      return fallBehind(attempt, event.signals.some(isCancellation));
     case "close-request":
       return halfClose(attempt);
     case "abort-timeout":
@@ -81,13 +79,6 @@ function suspendBetweenSteps(attempt: Attempt, withholds: boolean): readonly Att
     attempt.suspension = attempt.context.version < 7 ? "last-steps" : "withholding";
   }
   return NO_ACTIONS;
-}
-
-function fallBehind(attempt: Attempt, isCancelled: boolean): readonly AttemptAction[] {
-  attempt.suspension = "behind";
-  attempt.withheld = undefined;
-  attempt.missesCancellation ||= isCancelled;
-  return isCancelled ? halfClose(attempt) : NO_ACTIONS;
 }
 
 /** A cancellation ends whatever the handler waits for, and has to reach its running steps. */

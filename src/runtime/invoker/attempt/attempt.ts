@@ -113,8 +113,6 @@ export type AttemptInputEvent =
   /** The handler should suspend as soon as none of its steps runs. */
   | { readonly kind: "suspension-wanted"; readonly withholds?: boolean }
   | { readonly kind: "stop-withholding" }
-  /** The replica has skipped the records that had these signals, and perhaps other messages. */
-  | { readonly kind: "fell-behind"; readonly signals: readonly JournalEntry[] }
   | { readonly kind: "close-request" }
   | { readonly kind: "abort-timeout" }
   | { readonly kind: "out-of-memory" }
@@ -161,6 +159,8 @@ export interface Attempt {
   hasOutput: boolean;
   /** Notifications up to this entry index have been sent. */
   lastEntryIndex: number;
+  /** True if the handler wants acknowledgements in place of its steps' results. */
+  takesRunAcks: boolean;
   /** True once the attempt has stored a command or the proposed result of a `ctx.run` step. */
   hasProgress: boolean;
   /** The future that the handler reports it is waiting for (protocol 7). */
@@ -182,7 +182,7 @@ export interface Attempt {
    * - `last-steps`: withholding begins when the handler announces another step. Before protocol 7,
    *   it might otherwise wait unnoticed for a result, and never start a step that it has announced.
    * - `withholding`: the handler gets no more messages, and so starts no more steps.
-   * - `behind`: messages were skipped or were too many to keep, so it can get no later one either.
+   * - `behind`: too much was withheld to keep, so it can get no later message either.
    * - `cancelled`: nothing is withheld any more, since compensations have to run through.
    */
   suspension: "wanted" | "last-steps" | "withholding" | "behind" | "cancelled" | undefined;
@@ -208,6 +208,7 @@ export function createAttempt(
     openCalls: context.openCalls,
     hasOutput: context.hasOutput,
     lastEntryIndex: context.knownEntries - 1,
+    takesRunAcks: false,
     hasProgress: false,
     awaitingOn: undefined,
     isAwaiting: false,

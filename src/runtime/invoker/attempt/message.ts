@@ -127,6 +127,7 @@ function advanceProposal(attempt: Attempt, frame: Frame): readonly AttemptAction
   const { completionId, result } = decodeRunProposal(frame.body);
   attempt.unfinishedSteps?.delete(completionId);
   const ackOnly = attempt.context.version >= 7 && (frame.flags & REQUIRES_ACK) !== 0;
+  attempt.takesRunAcks = ackOnly;
   return store(attempt, { kind: "run-completion", completionId, result, ackOnly });
 }
 

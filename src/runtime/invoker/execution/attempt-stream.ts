@@ -287,9 +287,8 @@ export class AttemptStream
     return this.#attempt.lastEntryIndex + 1;
   }
 
-  /** Sends nothing more, since messages are missing. `signals` are those from `nextEntryIndex`. */
-  fallBehind(signals: readonly JournalEntry[]): void {
-    this.#advanceAndSettle({ kind: "fell-behind", signals });
+  get takesRunAcks(): boolean {
+    return this.#attempt.takesRunAcks;
   }
 
   #endRequestFor(event: AttemptInputEvent): void {

@@ -1,8 +1,14 @@
 import { sleep } from "#async/sleep";
 import { hasCode } from "#core/errors/index";
-import { type InvocationId, NOTIFICATION_TYPES } from "#core/model/index";
+import {
+  type InvocationId,
+  type InvokedStatus,
+  isNotificationType,
+  NOTIFICATION_TYPES,
+  peekNotification,
+} from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
-import { type Effect, entriesOfTypes } from "#core/state-machine/index";
+import type { Effect } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { type AttemptReport, isOfAttempt } from "./attempt-reports.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
@@ -16,7 +22,8 @@ import type { LeaderServices } from "./leader-services.ts";
 const FORWARD_MS_MAX = 3_600_000;
 /** The pause after a refusal, as when the leader's log is full, and while there is no leader. */
 const RETRY_MS = { refused: 100, unavailable: 1_000 } as const;
-const SIGNALS = entriesOfTypes(NOTIFICATION_TYPES.signal);
+
+type StoredState = Pick<PartitionStore, "readStored">;
 
 /**
  * Lets the attempts of a replica finish after it has stopped leading, so that no step runs twice.
@@ -93,22 +100,17 @@ export class CarriedAttempts {
   }
 
   /**
-   * An image skips the records that had messages for the attempts. Their steps still finish, and
-   * then their handlers suspend. An attempt that was ended or replaced meanwhile is cut off.
+   * An image skips the records that had messages for the attempts, so this takes those from their
+   * journals. An attempt that was ended or replaced meanwhile is cut off.
    */
-  async afterImage(store: Pick<PartitionStore, "readStored">): Promise<void> {
-    const { invoker } = this.#services;
+  async afterImage(store: StoredState): Promise<void> {
     for (const id of this.#openIds()) {
-      const stream = invoker.streamOf(id);
-      if (stream === undefined) continue;
-      const signals = await store.readStored(({ invocations, journals }) => {
-        const status = invocations.get(id);
-        if (status?.kind !== "invoked") return undefined;
-        if (Math.max(status.token, status.leadership ?? 0) > this.#ledUntil) return undefined;
-        return journals.select(id, { from: stream.nextEntryIndex, filter: SIGNALS });
-      });
-      if (signals === undefined) invoker.cutOff(id);
-      else stream.fallBehind(signals);
+      const status = await store.readStored(({ invocations }) => invocations.get(id));
+      const isCurrent =
+        status?.kind === "invoked" &&
+        Math.max(status.token, status.leadership ?? 0) <= this.#ledUntil;
+      if (isCurrent) await this.#catchUp(store, id, status);
+      else this.#services.invoker.cutOff(id);
     }
   }
 
@@ -120,6 +122,24 @@ export class CarriedAttempts {
   close(): void {
     this.#isClosed = true;
     this.abandon();
+  }
+
+  async #catchUp(store: StoredState, id: InvocationId, status: InvokedStatus): Promise<void> {
+    const stream = this.#services.invoker.streamOf(id);
+    if (stream === undefined) return;
+    const attempt = { invocationId: id, token: status.token };
+    if (status.isPausing === true) this.dispatch([{ kind: "end-after-step", ...attempt }]);
+    for (let entryIndex = stream.nextEntryIndex; entryIndex < status.journal.length; entryIndex++) {
+      const entry = await store.readStored(({ journals }) => journals.index(id).entry(entryIndex));
+      if (entry === undefined || !isNotificationType(entry.type)) continue;
+      const isAck = entry.type === NOTIFICATION_TYPES.run && stream.takesRunAcks;
+      const step = isAck ? peekNotification(entry.body).id : undefined;
+      this.dispatch([
+        step?.kind === "completion"
+          ? { kind: "acknowledge-run", ...attempt, entryIndex, completionId: step.completionId }
+          : { kind: "notify", ...attempt, entryIndex, entry },
+      ]);
+    }
   }
 
   #openIds(): InvocationId[] {

@@ -1,9 +1,11 @@
 import { expect, test, vi } from "vitest";
 import { ServerError } from "#core/errors/index";
+import { COMMAND_TYPES, encodeCompletion, NOTIFICATION_TYPES } from "#core/model/index";
 import type { Effect } from "#core/state-machine/index";
 import { local, output } from "#fixtures/partition-commands";
 import type { AttemptReport } from "#runtime/partition/leadership/attempt-reports";
 import { CarriedAttempts } from "#runtime/partition/leadership/carried-attempts";
+import type { PartitionStore } from "#runtime/partition-store/index";
 import { stub } from "../../../stub.ts";
 import { virtualTime } from "../../../virtual-time.ts";
 
@@ -15,6 +17,19 @@ const reportOf = (sequence: number, invocationId = A, events = [output()]): Atte
   sequence,
   events,
 });
+
+const [stepResult, sleepResult] = [NOTIFICATION_TYPES.run, NOTIFICATION_TYPES.sleep].map(
+  (type) => ({
+    type,
+    body: encodeCompletion(type, 7, { kind: "void" }),
+  }),
+);
+
+function storeOf(status: object | undefined, entries: readonly unknown[] = []) {
+  const journals = { index: () => ({ entry: (index: number) => entries[index] }) };
+  const state = { invocations: { get: () => status }, journals };
+  return stub<PartitionStore>({ readStored: (query: (it: object) => unknown) => query(state) });
+}
 
 /** The invoker carries the attempt of `A`. */
 function follow(decryptor?: object) {
@@ -155,15 +170,47 @@ test.each([
   ["is gone", undefined, true],
 ])("if in an image a call %s, its attempt is cut off or goes on", async (_, status, isCutOff) => {
   const { carried, invoker } = follow();
-  const stream = { nextEntryIndex: 4, fallBehind: vi.fn() };
-  Object.assign(invoker, { streamOf: () => stream });
-  const journals = { select: (_id: string, { from }: { from: number }) => [`from ${from}`] };
-  const state = { invocations: { get: () => status }, journals };
+  Object.assign(invoker, { streamOf: () => undefined });
   carried.begin([], 10);
 
-  await carried.afterImage(stub({ readStored: (query: (it: object) => unknown) => query(state) }));
+  await carried.afterImage(storeOf(status));
 
-  expect([invoker.cutOff.mock.calls, stream.fallBehind.mock.calls]).toEqual(
-    isCutOff ? [[[A]], []] : [[], [[["from 4"]]]],
-  );
+  expect(invoker.cutOff.mock.calls).toEqual(isCutOff ? [[A]] : []);
 });
+
+test.each([
+  [true, [[A, 3, 4, sleepResult]], [[A, 3, 3, 7]]],
+  [
+    false,
+    [
+      [A, 3, 3, stepResult],
+      [A, 3, 4, sleepResult],
+    ],
+    [],
+  ],
+])(
+  "an attempt gets what an image has skipped (acknowledgements: %s)",
+  async (takesRunAcks, notified, acknowledged) => {
+    const { carried, invoker } = follow();
+    const [acknowledgeRun, endAfterStep] = [vi.fn(), vi.fn()];
+    const streamOf = () => ({ nextEntryIndex: 2, takesRunAcks });
+    Object.assign(invoker, { streamOf, acknowledgeRun, endAfterStep });
+    const entries = [
+      sleepResult,
+      sleepResult,
+      { type: COMMAND_TYPES.run },
+      stepResult,
+      sleepResult,
+    ];
+    const status = { kind: "invoked", token: 3, isPausing: true, journal: { length: 5 } };
+    carried.begin([], 10);
+
+    await carried.afterImage(storeOf(status, entries));
+
+    expect([invoker.notify.mock.calls, acknowledgeRun.mock.calls]).toEqual([
+      notified,
+      acknowledged,
+    ]);
+    expect(endAfterStep.mock.calls).toEqual([[A, 3]]);
+  },
+);
