@@ -15,12 +15,12 @@ async function connect(
   const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const transport = createTransport({ uri, protocol: "http1" });
   onTestFinished(() => transport.close().then(() => void server.close()));
-  return ({ method = "POST", wantsReceipt = true } = {}) =>
+  return ({ isGet = false, wantsReceipt = true } = {}) =>
     new Promise<readonly unknown[]>((resolve) => {
       const heard: unknown[] = [];
       const onReceived = wantsReceipt ? () => heard.push("receipt") : undefined;
       const stream = transport.open(
-        { method, path: "/", headers: [], onReceived },
+        { method: isGet ? "GET" : "POST", path: "/", headers: [], onReceived },
         {
           onHead: (status) => heard.push(status),
           onData: () => undefined,
@@ -28,7 +28,7 @@ async function connect(
           onError: ({ code }) => resolve([...heard, code]),
         },
       );
-      if (method === "POST") stream.write(Uint8Array.of(1));
+      if (!isGet) stream.write(Uint8Array.of(1));
       stream.end();
     });
 }
@@ -106,15 +106,19 @@ test("neither is one that could ask a proxy for no receipt", async () => {
 });
 
 test.each([
-  ["a call whose receipt is missing is sent again", {}, [200], 3],
-  ["so is a GET", { method: "GET", wantsReceipt: false }, [200], 3],
-  ["any other call fails, since it may have run", { wantsReceipt: false }, ["CONNECTION_LOST"], 2],
-])("if a kept connection closes, %s", async (_, options, heard, requestCount) => {
+  ["a call whose usual receipt is missing is sent again", true, {}, ["receipt", 200], 3],
+  ["so is a GET", false, { isGet: true, wantsReceipt: false }, [200], 3],
+  ["a call fails if its peer sends no receipts", false, {}, ["CONNECTION_LOST"], 2],
+  ["so does one that asks for none", true, { wantsReceipt: false }, ["CONNECTION_LOST"], 2],
+])("if a kept connection closes, %s", async (_, givesReceipts, options, heard, requestCount) => {
   let count = 0;
-  const answer: RequestListener = (request, response) =>
-    ++count === 2 ? request.socket.destroy() : response.end();
+  const answer: RequestListener = (request, response) => {
+    if (++count === 2) return void request.socket.destroy();
+    if (givesReceipts && request.headers.expect !== undefined) response.writeContinue();
+    request.resume().on("end", () => response.end());
+  };
   const ask = await connect(answer, answer);
-  await ask({ wantsReceipt: false });
+  await ask({ wantsReceipt: givesReceipts });
 
   expect([await ask(options), count]).toEqual([heard, requestCount]);
 });

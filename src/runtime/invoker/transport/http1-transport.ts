@@ -64,6 +64,8 @@ export class Http1Transport implements Transport {
   readonly #spread: AddressSpread;
   readonly #streams = new Set<Http1Stream>();
   readonly #continues = new ExpectContinueSupport();
+  /** A missing receipt proves nothing about a peer that has never sent one. */
+  #givesReceipts = false;
   #isClosed = false;
 
   constructor(target: DeploymentTarget, options: TransportOptions) {
@@ -110,7 +112,10 @@ export class Http1Transport implements Transport {
       sent.on("response", (response) => {
         this.#continues.noteResponse(onReceived !== undefined, response, performance.now());
       });
-      if (onReceived !== undefined) stream.awaitContinue(sent, onReceived);
+      sent.once("continue", () => {
+        this.#givesReceipts = true;
+      });
+      if (onReceived !== undefined) stream.awaitContinue(sent, onReceived, this.#givesReceipts);
       stream.start(sent, this.#options.connectTimeoutMs, request.whenSendable);
       if (request.takesBrokenHead === true) stream.takeBrokenHead();
     } catch (cause) {
@@ -260,8 +265,8 @@ class Http1Stream implements RequestStream {
    * Calls `onReceived` on 100 Continue, and turns a 417 into a retryable error. Call it before
    * `start`, so that the caller never sees the 417.
    */
-  awaitContinue(request: ClientRequest, onReceived: () => void): void {
-    this.#awaitsReceipt = true;
+  awaitContinue(request: ClientRequest, onReceived: () => void, isUsual: boolean): void {
+    this.#awaitsReceipt = isUsual;
     request.once("continue", () => {
       this.#awaitsReceipt = false;
       if (!this.#isOver) onReceived();
