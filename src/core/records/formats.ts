@@ -226,6 +226,8 @@ const FIRST_FORMATS = {
   "lost-step-charges": 8,
   /** A pause refunds the grant of an attempt or a step's permit, if that never started. */
   "pause-refunds": 8,
+  /** A request to begin a draft has its time, and discards no draft that was asked for later. */
+  "ordered-drafts": 8,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

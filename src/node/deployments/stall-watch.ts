@@ -6,7 +6,7 @@ const GAP_MS = 1_100;
 const DOUBT_MS = 5_000;
 
 /**
- * Tells the invoker that its process has stood still, so that other nodes may lead by now. Each
+ * Tells that this process has stood still, so that other nodes may lead by now. Each
  * question counts as a sign of life, so the late ticks of a busy node raise no doubt.
  */
 export class StallWatch {
@@ -14,6 +14,7 @@ export class StallWatch {
   /** It is undefined while the node has no peers. */
   #ranAtMs: number | undefined;
   #doubtsUntilMs = 0;
+  #stoodSinceMs = 0;
   #count = 0;
 
   constructor(clock: Clock) {
@@ -30,12 +31,18 @@ export class StallWatch {
     return this.#count;
   }
 
+  /** Returns for how long input may have waited unread. That is 0 unless `hasStalled` is true. */
+  stalledMs(): number {
+    return this.hasStalled() ? this.#clock.monotonicMs() - this.#stoodSinceMs : 0;
+  }
+
   /** Input that has waited during a stall may be handled before any timer notices that. */
   hasStalled(): boolean {
     if (this.#ranAtMs === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#ranAtMs > GAP_MS) {
       this.#doubtsUntilMs = nowMs + DOUBT_MS;
+      this.#stoodSinceMs = this.#ranAtMs;
       this.#count++;
     }
     this.#ranAtMs = nowMs;

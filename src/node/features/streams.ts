@@ -22,6 +22,7 @@ export function openStreams(parts: NodeParts) {
     format: () => cluster.format,
     encryption: () => keys?.encryption,
     isHeld: () => parts.released()?.size === 0,
+    stalledMs: () => parts.deployments.stalls.stalledMs(),
   });
   const attempts = new AttemptFinder({
     nodeId: cluster.membership.self.nodeId,

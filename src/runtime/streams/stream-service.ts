@@ -91,6 +91,8 @@ export interface StreamServiceOptions {
    * service is resumed, since its steps may have to write.
    */
   isHeld?(): boolean;
+  /** Returns how long a request may have waited unread, since the process has just stood still. */
+  stalledMs?(): number;
 }
 
 /** The most writes that may be queued or in flight on one node. */
@@ -144,6 +146,14 @@ export class StreamService {
       this.#waitingCount--;
       this.#waitingBytes -= bytes;
     }
+  }
+
+  /** Begins a draft. A success without one means that a later run of the step has begun its own. */
+  begin(address: StreamAddress, writer: string): Promise<StreamOutcome> {
+    const { clock, format, stalledMs } = this.#options;
+    const isOrdered = formatAllows(format(), "ordered-drafts");
+    const askedAtMs = isOrdered ? Math.floor(clock.nowMs() - (stalledMs?.() ?? 0)) : undefined;
+    return this.write(address, { kind: "begin", writer, askedAtMs });
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */

@@ -43,7 +43,12 @@ async function open(limits: Partial<IngressLimits>, more = {}, readersMax = 1_00
   const keys = await SigningKeys.open({ ...common, ...stores, random: new FakeRandom() });
   await keys.create();
   const streams: IngressStreamOptions = {
-    service: { read, write: () => Promise.reject(), partitionOf: () => 0 },
+    service: {
+      read,
+      write: () => Promise.reject(),
+      begin: () => Promise.reject(),
+      partitionOf: () => 0,
+    },
     signingKeys: keys,
     authorizer: new Authorizer({ ...common, isProtected: () => true, authenticators: [] }),
     scheduler: backgroundScheduler,

@@ -30,6 +30,8 @@ import {
   target,
   workflowTarget,
 } from "#fixtures/partition-commands";
+import { openOf } from "#fixtures/stream-commands";
+import { StreamPartition } from "#fixtures/stream-partition";
 import { LoopedPartition } from "./looped-partition.ts";
 
 /** No other chapter delivers as these partitions. */
@@ -60,6 +62,7 @@ export async function fieldsOfFormat8(partition: TestPartition): Promise<void> {
   await lostSteps(calls);
   await unstartedPause(calls);
   await failedJob(calls);
+  await lateDraft(new StreamPartition(partition));
   await taggedSignals(calls, deliver);
   await tenantAsSender(calls);
   await tenantAsReceiver(calls, deliver);
@@ -114,6 +117,15 @@ async function unstartedPause(calls: LoopedPartition): Promise<void> {
   }
   const meter = await calls.partition.read(({ limits }) => limits.meters.get("refunded"));
   assert((meter?.budgets[0]?.spent ?? 0) === 0, "the budget has paid for nothing");
+}
+
+/** The request of a run that was cut off arrives after that of its successor. */
+async function lateDraft(streams: StreamPartition): Promise<void> {
+  streams.address = { scope: undefined, name: "late" };
+  await streams.call("late-writer", openOf("w", false));
+  for (const askedAtMs of [2, 1])
+    await streams.batch([{ kind: "begin", writer: "w", askedAtMs }], 1, `node ${askedAtMs}`);
+  assert((await streams.head())?.writer?.draft?.askedAtMs === 2, "the later draft stays open");
 }
 
 /** One job counts its own failures, and another one gives up and starts its `onFailure`. */

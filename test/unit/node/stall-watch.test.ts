@@ -44,3 +44,14 @@ test("each stall counts once, also before the next tick", () => {
 
   expect(counts).toEqual([0, 1, 1, 2]);
 });
+
+test("input may have waited since the start of a stall, until the doubt is over", () => {
+  let nowMs = 500;
+  const watch = new StallWatch({ nowMs: () => 0, monotonicMs: () => nowMs });
+  watch.tick(true);
+
+  const waits = [];
+  for (nowMs of [1_000, 4_000, 5_000, 6_000, 7_000, 8_000, 9_000]) waits.push(watch.stalledMs());
+
+  expect(waits).toEqual([0, 3_000, 4_000, 5_000, 6_000, 7_000, 0]);
+});

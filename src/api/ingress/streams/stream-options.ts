@@ -8,7 +8,7 @@ import type { SigningKeys } from "#security/signing/signing-keys";
 
 /** The dependencies and limits with which the ingress serves streams. */
 export interface IngressStreamOptions {
-  readonly service: Pick<StreamService, "read" | "write" | "partitionOf">;
+  readonly service: Pick<StreamService, "read" | "write" | "begin" | "partitionOf">;
   readonly attempts: Pick<AttemptFinder, "deliver">;
   readonly drafts: Pick<LiveDrafts, "noteAppend">;
   readonly signingKeys: Pick<SigningKeys, "sign" | "verify" | "generation" | "onRotation">;

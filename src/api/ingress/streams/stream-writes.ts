@@ -5,6 +5,7 @@ import {
   JSON_STREAM_TYPE,
   readJsonMessages,
   type StreamMessages,
+  type StreamOutcome,
   type StreamProducer,
   type StreamRefusal,
   type StreamSuccess,
@@ -112,7 +113,12 @@ export class StreamWriteHandler {
    */
   async begin(request: ParsedStreamRequest, writer: string): Promise<IngressResponse> {
     const { address } = request.target;
-    const { draft = "" } = await this.#write(request, { kind: "begin", writer });
+    const { draft } = requireSuccess(await this.#options.service.begin(address, writer));
+    if (draft === undefined) {
+      // The libraries retry after this status, so a wrong clock costs only an attempt.
+      const text = "This request has waited for a leader, and a later run has begun its draft";
+      throw new IngressError("PARTITION_UNAVAILABLE", text);
+    }
     const token = this.#options.signingKeys.sign({ kind: "draft", ...address, draft });
     const answer = jsonResponse({ id: draft, path: `${streamPathOf(address)}?token=${token}` });
     return { ...answer, headers: [...answer.headers, "cache-control", "no-store"] };
@@ -125,10 +131,7 @@ export class StreamWriteHandler {
 
   async #write({ target }: ParsedStreamRequest, write: StreamWrite, producer?: StreamProducer) {
     const { service, metrics } = this.#options;
-    const outcome = await service.write(target.address, write);
-    if (outcome.kind === "refused") {
-      throw new IngressError(outcome.code, outcome.message, refusalHeaders(outcome, producer));
-    }
+    const outcome = requireSuccess(await service.write(target.address, write), producer);
     const bytes = streamBytesOf(write);
     if (outcome.isNew && bytes > 0) metrics.onAppended(bytes);
     return outcome;
@@ -139,6 +142,11 @@ export class StreamWriteHandler {
     const text = `an append can have at most ${appendBytesMax} bytes (streams.max-append-size)`;
     return readBoundedBody(exchange, appendBytesMax, text);
   }
+}
+
+function requireSuccess(outcome: StreamOutcome, producer?: StreamProducer): StreamSuccess {
+  if (outcome.kind !== "refused") return outcome;
+  throw new IngressError(outcome.code, outcome.message, refusalHeaders(outcome, producer));
 }
 
 function requireContentType(headers: readonly string[], draft: string | undefined): string {

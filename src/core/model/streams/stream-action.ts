@@ -64,8 +64,11 @@ export type StreamWrite =
   | { readonly kind: "delete" }
   /** Creates an empty JSON stream, unless the stream already exists with any content type. */
   | { readonly kind: "ensure" }
-  /** Discards the writer's uncommitted messages (its draft), and begins a new draft. */
-  | { readonly kind: "begin"; readonly writer: string }
+  /**
+   * Discards the writer's uncommitted messages (its draft), and begins a new draft. `askedAtMs` is
+   * the time at which the request reached its node. Format 8.
+   */
+  | { readonly kind: "begin"; readonly writer: string; readonly askedAtMs?: number | undefined }
   /** Records a read, which extends a TTL. */
   | { readonly kind: "touch" }
   /**

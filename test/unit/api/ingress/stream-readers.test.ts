@@ -140,6 +140,7 @@ async function open(readersMax = 1_000) {
     service: {
       read: (read) => stream.read(read),
       write: () => Promise.reject(),
+      begin: () => Promise.reject(),
       partitionOf: () => 0,
     },
     signingKeys: keys,

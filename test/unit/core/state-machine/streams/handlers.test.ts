@@ -164,6 +164,25 @@ describe("a draft", () => {
     expect(outcomes).toMatchObject([{ kind: "done" }, { code: "STREAM_FULL", message }]);
   });
 
+  test.each([
+    ["earlier than the open one", -1_000, -1_001, false],
+    ["at the same time", -1_000, -1_000, true],
+    ["later", -1_000, -999, true],
+    ["by a node of format 7", -1_000, undefined, true],
+    ["before one of the future", 3_600_000, -1_000, true],
+  ])("that is asked for %s", async (_, openMs, nextMs, begins) => {
+    const begin = (ms: number | undefined) =>
+      streams.write({ kind: "begin", writer: "w", askedAtMs: ms && streams.partition.nowMs + ms });
+    const open = await begin(openMs);
+
+    const next = await begin(nextMs);
+
+    expect(next).toMatchObject({ kind: "done", isNew: begins });
+    expect(begins ? next : open).toMatchObject({
+      draft: (await streams.head())?.writer?.draft?.id,
+    });
+  });
+
   test("cannot begin in a stream that has too many discarded ones", async () => {
     const range = (i: number) => ({ from: 3 * i, to: { position: 3 * i + 2, hash: 1 } });
     const discard = (count: number) => () => ({
