@@ -1,7 +1,10 @@
 import type { Clock } from "#base/clock";
 import { type Cluster, machineOf } from "#cluster";
 
-/** Returns a function that tells for how long the failure detector has not heard a node. */
+/**
+ * Returns a function that tells for how long the failure detector has not heard a node. When a
+ * silent node returns, the times of the others begin anew, since this node may have been cut off.
+ */
 export function watchSilence(
   transport: Pick<Cluster["transport"], "isAlive" | "onPeerChange">,
   clock: Clock,
@@ -9,7 +12,8 @@ export function watchSilence(
   const sinceMs = new Map<number, number>();
   transport.onPeerChange(({ nodeId, cause }) => {
     if (cause === "silent") sinceMs.set(nodeId, clock.monotonicMs());
-    else sinceMs.delete(nodeId);
+    else if (sinceMs.delete(nodeId) && transport.isAlive(nodeId))
+      for (const other of sinceMs.keys()) sinceMs.set(other, clock.monotonicMs());
   });
   return (nodeId) => {
     if (transport.isAlive(nodeId)) return 0;
@@ -19,7 +23,8 @@ export function watchSilence(
 
 /**
  * Returns the function `PartitionPeers.silentMsOf`. The nodes of a machine share its link, and take
- * turns at a thin one. So a silent node is not taken for lost while another of them is heard.
+ * turns at a thin one. So a silent node is not taken for lost while another of them is heard, nor
+ * while this node hears no other machine at all.
  */
 export function watchMachineSilence(
   { transport, membership }: Pick<Cluster, "transport" | "membership">,
@@ -30,6 +35,9 @@ export function watchMachineSilence(
     const silentMs = silentMsOf(nodeId);
     if (silentMs === 0 || silentMs === Number.POSITIVE_INFINITY) return silentMs;
     const nodes = membership.nodes();
+    const own = machineOf(membership.self);
+    const isHeard = (node: (typeof nodes)[number]) => transport.isAlive(node.nodeId);
+    if (!nodes.some((node) => machineOf(node) !== own && isHeard(node))) return 1;
     const machine = nodes.filter((node) => node.nodeId === nodeId).map(machineOf)[0];
     const siblings = nodes.filter((node) => machineOf(node) === machine);
     return Math.max(1, Math.min(silentMs, ...siblings.map((node) => silentMsOf(node.nodeId))));

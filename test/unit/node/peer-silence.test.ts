@@ -1,10 +1,11 @@
-// The nodes 1 and 2 share a machine, and node 3 has its own.
+// The nodes 1 and 2 share a machine, and node 3 has its own. Node 4 is the one that listens.
 import { expect, test } from "vitest";
 import { watchMachineSilence } from "../../../src/node/peer-silence.ts";
 import { stub } from "../stub.ts";
 
 const NODES = [
   { nodeId: 3, nodeName: "b" },
+  { nodeId: 4, nodeName: "c" },
   { nodeId: 1, nodeName: "a" },
   { nodeId: 2, nodeName: "a.2", machine: "a" },
 ];
@@ -16,6 +17,9 @@ test.each([
   ["is silent beside one that fell silent earlier", "2 silent, 1 silent", 5_000],
   ["is silent beside one that has ended", "1 silent, 2 closed", 10_000],
   ["has ended beside one that is heard", "1 closed", Infinity],
+  ["is silent while another returns", "1 silent, 2 silent, 3 silent, 3 connected", 5_000],
+  ["is silent while another restarts", "1 silent, 2 silent, 3 closed, 3 connected", 15_000],
+  ["is silent like all others", "1 silent, 2 silent, 3 silent", 1],
   ["is heard again", "1 silent, 1 connected", 0],
 ])("a node that %s", (_, changes, expectedMs) => {
   let nowMs = 0;
@@ -25,7 +29,7 @@ test.each([
     isAlive: (nodeId: number) => !down.has(nodeId),
     onPeerChange: (listener: typeof notify) => (notify = listener),
   };
-  const cluster = { transport, membership: { nodes: () => NODES } };
+  const cluster = { transport, membership: { nodes: () => NODES, self: NODES[1] } };
   const silentMsOf = watchMachineSilence(stub(cluster), stub({ monotonicMs: () => nowMs }));
 
   for (const change of changes.split(", ")) {
