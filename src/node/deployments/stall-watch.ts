@@ -4,6 +4,8 @@ import type { Clock } from "#base/clock";
 const GAP_MS = 1_100;
 /** A node has heard of its successors within this time after a stall. */
 const DOUBT_MS = 5_000;
+/** A node has read the input that has waited through a stall within this time after it. */
+const UNREAD_MS = 200;
 
 /**
  * Tells that this process has stood still, so that other nodes may lead by now. Each
@@ -14,7 +16,8 @@ export class StallWatch {
   /** It is undefined while the node has no peers. */
   #ranAtMs: number | undefined;
   #doubtsUntilMs = 0;
-  #stoodSinceMs = 0;
+  /** The last stall began at this wall-clock time, and ended at this monotonic one. */
+  #last = { beganAtMs: 0, endedAtMs: Number.NEGATIVE_INFINITY };
   #count = 0;
 
   constructor(clock: Clock) {
@@ -31,9 +34,11 @@ export class StallWatch {
     return this.#count;
   }
 
-  /** Returns for how long input may have waited unread. That is 0 unless `hasStalled` is true. */
-  stalledMs(): number {
-    return this.hasStalled() ? this.#clock.monotonicMs() - this.#stoodSinceMs : 0;
+  /** Returns the earliest wall-clock time at which the input that is read now may have arrived. */
+  arrivalMs(): number {
+    this.hasStalled();
+    const { beganAtMs, endedAtMs } = this.#last;
+    return this.#clock.monotonicMs() - endedAtMs < UNREAD_MS ? beganAtMs : this.#clock.nowMs();
   }
 
   /** Input that has waited during a stall may be handled before any timer notices that. */
@@ -42,7 +47,7 @@ export class StallWatch {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#ranAtMs > GAP_MS) {
       this.#doubtsUntilMs = nowMs + DOUBT_MS;
-      this.#stoodSinceMs = this.#ranAtMs;
+      this.#last = { beganAtMs: this.#clock.nowMs() - (nowMs - this.#ranAtMs), endedAtMs: nowMs };
       this.#count++;
     }
     this.#ranAtMs = nowMs;

@@ -22,7 +22,7 @@ export function openStreams(parts: NodeParts) {
     format: () => cluster.format,
     encryption: () => keys?.encryption,
     isHeld: () => parts.released()?.size === 0,
-    stalledMs: () => parts.deployments.stalls.stalledMs(),
+    arrivalMs: () => parts.deployments.stalls.arrivalMs(),
   });
   const attempts = new AttemptFinder({
     nodeId: cluster.membership.self.nodeId,

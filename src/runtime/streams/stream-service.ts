@@ -91,8 +91,8 @@ export interface StreamServiceOptions {
    * service is resumed, since its steps may have to write.
    */
   isHeld?(): boolean;
-  /** Returns how long a request may have waited unread, since the process has just stood still. */
-  stalledMs?(): number;
+  /** Returns when a request has arrived, which is before now if the process has stood still. */
+  arrivalMs?(): number;
 }
 
 /** The most writes that may be queued or in flight on one node. */
@@ -150,9 +150,9 @@ export class StreamService {
 
   /** Begins a draft. A success without one means that a later run of the step has begun its own. */
   begin(address: StreamAddress, writer: string): Promise<StreamOutcome> {
-    const { clock, format, stalledMs } = this.#options;
+    const { clock, format, arrivalMs } = this.#options;
     const isOrdered = formatAllows(format(), "ordered-drafts");
-    const askedAtMs = isOrdered ? Math.floor(clock.nowMs() - (stalledMs?.() ?? 0)) : undefined;
+    const askedAtMs = isOrdered ? Math.floor(arrivalMs?.() ?? clock.nowMs()) : undefined;
     return this.write(address, { kind: "begin", writer, askedAtMs });
   }
 

@@ -45,13 +45,13 @@ test("each stall counts once, also before the next tick", () => {
   expect(counts).toEqual([0, 1, 1, 2]);
 });
 
-test("input may have waited since the start of a stall, until the doubt is over", () => {
+test("only the input that is read right after a stall may have arrived at its start", () => {
   let nowMs = 500;
-  const watch = new StallWatch({ nowMs: () => 0, monotonicMs: () => nowMs });
+  const watch = new StallWatch({ nowMs: () => 70_000 + nowMs, monotonicMs: () => nowMs });
   watch.tick(true);
 
-  const waits = [];
-  for (nowMs of [1_000, 4_000, 5_000, 6_000, 7_000, 8_000, 9_000]) waits.push(watch.stalledMs());
+  const times = [];
+  for (nowMs of [1_000, 4_000, 4_199, 4_200]) times.push(watch.arrivalMs());
 
-  expect(waits).toEqual([0, 3_000, 4_000, 5_000, 6_000, 7_000, 0]);
+  expect(times).toEqual([71_000, 71_000, 71_000, 74_200]);
 });
