@@ -1,5 +1,5 @@
 // Method: three whole nodes under virtual time call the real library, whose step streams to its
-// node's ingress. That node is cut off, freezes, or returns by a snapshot.
+// node's ingress. That node is cut off, freezes or returns by a snapshot, or an operator steps in.
 import { createEndpointHandler } from "@restatedev/restate-sdk/fetch";
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
@@ -28,11 +28,14 @@ async function play(script: (scene: Scene) => Promise<void>): Promise<void> {
       draft.append("word");
     }
     scene.runs.push("end");
+    return "spoken";
   };
   const answer = async (context: stet.Context<string | undefined>, seconds: number) => {
     const stream = context.stream("answer");
-    await stream.run("speak", speak(seconds), { timeout: { seconds: 60 }, maxRetryAttempts: 1 });
-    return "spoken";
+    const options = { timeout: { seconds: 60 }, maxRetryAttempts: 1 };
+    const result = await stream.run("speak", speak(seconds), options);
+    await stream.close();
+    return result;
   };
   const services = [stet.service({ name: "Chat", scope: "none", handlers: { answer } })];
   const serve = createEndpointHandler({ services, bidirectional: true, logger: () => undefined });
@@ -118,3 +121,19 @@ test("a step keeps its timeout after its node has installed a snapshot", () =>
     const result = await ask("GET", `/restate/attach/${invocationId}`);
     expect([JSON.parse(result).code, runs]).toEqual([408, ["start"]]);
   }));
+
+test.each(["by hand", 7, null, { refusal: null, draft: "mine" }])(
+  "an operator gives a step the result %j, and its draft is dropped",
+  (value) =>
+    play(async ({ bank, runs, ask }) => {
+      const { invocationId: id } = JSON.parse(await ask("POST", "/Chat/answer/send", 1_000));
+      await bank.world.runFor(5_000);
+
+      const route = `POST /stet/invocations/${id}/complete`;
+      await bank.world.settle(bank.caller().administer(route, { step: "speak", value }), 10_000);
+
+      const result = JSON.parse(await ask("GET", `/restate/attach/${id}`));
+      const messages = await ask("GET", "/stet.streams/answer?offset=-1&view=committed");
+      expect([result, messages, runs]).toEqual([value, "[]", ["start"]]);
+    }),
+);

@@ -6,9 +6,9 @@ import { type Operation, wait } from "./operation.ts";
 import { StepCancelled, StepControl } from "./running-steps.ts";
 import type { Draft, RunStep, StreamContext } from "./stream-types.ts";
 
-/** The journaled result of a streamed step. */
+/** The journaled result of a streamed step. One that an operator has given has no draft. */
 type Written<T> =
-  | { readonly result: T; readonly draft: string; readonly messages: number }
+  | { readonly result: T; readonly draft?: string; readonly messages?: number }
   | { readonly refusal: string; readonly hasBegun: boolean };
 
 /** An offset that no stream has. A read from it returns at once, and changes nothing. */
@@ -48,7 +48,9 @@ export function* streamedStep<Message, T>(
   }
   const control = new StepControl(context, step.url);
   const writeOnce = (failures: number) => writeDraft(step, { begin, keep, failures }, control);
-  const write = () => step.run<Written<T>>(name, writeOnce, JSON_SERDE);
+  function* write(): Operation<Written<T>> {
+    return writtenOf<T>(yield* step.run<unknown>(name, writeOnce, JSON_SERDE));
+  }
   let written: Written<T>;
   try {
     written = yield* write();
@@ -68,8 +70,18 @@ export function* streamedStep<Message, T>(
     yield* call("abandon");
     throw error;
   }
-  yield* call("commit", { draft: written.draft, messages: written.messages });
+  if (written.draft === undefined) yield* call("abandon");
+  else yield* call("commit", { draft: written.draft, messages: written.messages });
   return written.result;
+}
+
+/** `stet resolve --step` records the plain result, and not what `writeDraft` returns. */
+function writtenOf<T>(recorded: unknown): Written<T> {
+  const { draft, messages, refusal, hasBegun } = Object(recorded);
+  const isOwn =
+    (typeof draft === "string" && typeof messages === "number") ||
+    (typeof refusal === "string" && typeof hasBegun === "boolean");
+  return isOwn ? (recorded as Written<T>) : { result: recorded as T };
 }
 
 /** A step that runs out of time is cancelled too. */

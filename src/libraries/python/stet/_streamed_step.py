@@ -36,7 +36,7 @@ def streamed_step(
 
     def write() -> Operation[Any]:
         write_once = functools.partial(_write_draft, context, begin, action, to_json, keep)
-        return run(action.name, write_once)
+        return _written_of((yield from run(action.name, write_once)))
 
     try:
         begin = (yield from ask("open", **draft_options))["begin"]
@@ -61,8 +61,20 @@ def streamed_step(
     except TerminalError:
         yield from ask("abandon")
         raise
-    yield from ask("commit", draft=written["draft"], messages=written["messages"])
+    if "draft" in written:
+        yield from ask("commit", draft=written["draft"], messages=written["messages"])
+    else:
+        yield from ask("abandon")
     return action.read(written.get("result"))
+
+
+def _written_of(recorded: Any) -> dict[str, Any]:
+    """`stet resolve --step` records the plain result, and not what `_write_draft` returns."""
+    match recorded:
+        case {"draft": str(), "messages": int()} | {"refusal": str(), "hasBegun": bool()}:
+            return dict(recorded)
+        case _:
+            return {"result": recorded}
 
 
 async def _write_draft(

@@ -1,6 +1,8 @@
 """Steps that have `max_attempts`, and so record their retries."""
 
 import asyncio
+import json
+import threading
 from datetime import timedelta
 from types import SimpleNamespace
 from typing import Any
@@ -11,7 +13,7 @@ from restate import TerminalError
 from restate.exceptions import RetryableError
 from stet.testing import Server, StetError
 
-from services import journal_of, paid, play, single
+from services import journal_of, paid, play, post, single
 
 MILLISECOND = timedelta(milliseconds=1)
 
@@ -163,3 +165,25 @@ def test_a_terminal_error_with_a_foreign_code_is_final(stet_server: Server, code
     with pytest.raises(StetError, match="refused"):
         play(stet_server, script).result()
     assert runs == ["step", "code after 500"]
+
+
+@pytest.mark.parametrize("given", ["by hand", None, {"refusal": None, "draft": "mine"}])
+def test_a_streamed_step_takes_a_result_by_hand(stet_server: Server, given: object) -> None:
+    has_written = threading.Event()
+
+    async def hang(draft: stet.Draft[str]) -> Any:
+        draft.append("half")
+        await draft.flush()
+        has_written.set()
+        await asyncio.sleep(3_600)
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        stream = ctx.stream("given")
+        return [await stream.run("ask", hang), await stream.messages()]
+
+    call = play(stet_server, script)
+    assert has_written.wait(30)
+
+    url = f"{stet_server.admin}/stet/invocations/{call.id}/complete"
+    assert post(url, json.dumps({"step": "ask", "value": given})) == 200
+    assert call.result() == [given, []]
