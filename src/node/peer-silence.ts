@@ -3,17 +3,26 @@ import { type Cluster, machineOf } from "#cluster";
 
 /**
  * Returns a function that tells for how long the failure detector has not heard a node. When a
- * silent node returns, the times of the others begin anew, since this node may have been cut off.
+ * silent node returns, the times of the others begin anew once, since this node may have been
+ * cut off.
  */
 export function watchSilence(
   transport: Pick<Cluster["transport"], "isAlive" | "onPeerChange">,
   clock: Clock,
 ): (nodeId: number) => number {
   const sinceMs = new Map<number, number>();
+  /** The time of these nodes has not begun anew yet. A flapping peer must not renew it for ever. */
+  const renewable = new Set<number>();
   transport.onPeerChange(({ nodeId, cause }) => {
-    if (cause === "silent") sinceMs.set(nodeId, clock.monotonicMs());
-    else if (sinceMs.delete(nodeId) && transport.isAlive(nodeId))
-      for (const other of sinceMs.keys()) sinceMs.set(other, clock.monotonicMs());
+    if (cause === "silent") {
+      sinceMs.set(nodeId, clock.monotonicMs());
+      renewable.add(nodeId);
+      return;
+    }
+    renewable.delete(nodeId);
+    if (!sinceMs.delete(nodeId) || !transport.isAlive(nodeId)) return;
+    for (const other of renewable) sinceMs.set(other, clock.monotonicMs());
+    renewable.clear();
   });
   return (nodeId) => {
     if (transport.isAlive(nodeId)) return 0;

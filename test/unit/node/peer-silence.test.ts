@@ -19,6 +19,11 @@ test.each([
   ["has ended beside one that is heard", "1 closed", Infinity],
   ["is silent while another returns", "1 silent, 2 silent, 3 silent, 3 connected", 5_000],
   ["is silent while another restarts", "1 silent, 2 silent, 3 closed, 3 connected", 15_000],
+  [
+    "is silent while another flaps",
+    `1 silent, 2 silent${", 3 silent, 3 connected".repeat(2)}`,
+    15_000,
+  ],
   ["is silent like all others", "1 silent, 2 silent, 3 silent", 1],
   ["is heard again", "1 silent, 1 connected", 0],
 ])("a node that %s", (_, changes, expectedMs) => {
