@@ -137,3 +137,25 @@ test.each(["by hand", 7, null, { refusal: null, draft: "mine" }])(
       expect([result, messages, runs]).toEqual([value, "[]", ["start"]]);
     }),
 );
+
+test("a run begins its draft through a node whose clock is behind that of the last run's", () =>
+  play(async (scene) => {
+    const { bank, former, others } = scene;
+    const behind = assertPresent(others[1]?.run, "the third node runs");
+    behind.process.wallSkewMs -= 900;
+    const post = globalThis.fetch;
+    // A balancer has sent an earlier run's request to the leader, and sends this one elsewhere.
+    globalThis.fetch = async (url, init) => {
+      if (init?.body !== "{}") return await post(url, init);
+      await post(url, init);
+      await bank.deployment.pause(100);
+      return await post(
+        `${url}`.replace(`${former.run?.ports.ingressUrl}`, behind.ports.ingressUrl),
+        init,
+      );
+    };
+
+    const result = await scene.ask("POST", "/Chat/answer", 2);
+
+    expect([result, scene.runs]).toEqual(['"spoken"', ["start", "end"]]);
+  }));

@@ -99,6 +99,11 @@ export interface StreamServiceOptions {
 const WAITING_WRITES_MAX = 50_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const IDS_MAX = 20_000;
+/**
+ * Only a new leader's run can overtake a request to begin a draft, and an election takes longer
+ * than this. A request that has waited less is refused only since the nodes' clocks differ.
+ */
+const OVERTAKEN_AFTER_MS = 1_000;
 
 /**
  * Writes and reads streams from any node. If the stream itself refuses a request, the refusal is
@@ -149,11 +154,15 @@ export class StreamService {
   }
 
   /** Begins a draft. A success without one means that a later run of the step has begun its own. */
-  begin(address: StreamAddress, writer: string): Promise<StreamOutcome> {
+  async begin(address: StreamAddress, writer: string): Promise<StreamOutcome> {
     const { clock, format, arrivalMs } = this.#options;
-    const isOrdered = formatAllows(format(), "ordered-drafts");
-    const askedAtMs = isOrdered ? Math.floor(arrivalMs?.() ?? clock.nowMs()) : undefined;
-    return this.write(address, { kind: "begin", writer, askedAtMs });
+    const unordered = { kind: "begin", writer } as const;
+    if (!formatAllows(format(), "ordered-drafts")) return await this.write(address, unordered);
+    const askedAtMs = Math.floor(arrivalMs?.() ?? clock.nowMs());
+    const outcome = await this.write(address, { ...unordered, askedAtMs });
+    const isOvertaken = outcome.kind === "done" && outcome.draft === undefined;
+    const isSkew = isOvertaken && clock.nowMs() - askedAtMs < OVERTAKEN_AFTER_MS;
+    return isSkew ? await this.write(address, unordered) : outcome;
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */

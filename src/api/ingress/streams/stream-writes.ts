@@ -115,7 +115,7 @@ export class StreamWriteHandler {
     const { address } = request.target;
     const { draft } = requireSuccess(await this.#options.service.begin(address, writer));
     if (draft === undefined) {
-      // The libraries retry after this status, so a wrong clock costs only an attempt.
+      // The libraries retry after this status, in case the run is the current one after all.
       const text = "This request has waited for a leader, and a later run has begun its draft";
       throw new IngressError("PARTITION_UNAVAILABLE", text);
     }
