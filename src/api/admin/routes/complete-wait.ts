@@ -214,8 +214,9 @@ async function completeStep(
   const reply = await services.partitions.request(id, request);
   if (reply.kind === "refused" && reply.reason.kind === "index-out-of-range") {
     const text =
-      `Step ${index} has a result, which stays. ` +
-      'When the invocation has ended, "stet invocations rerun" can give it another one';
+      `Step ${index} has a result, which stays. If that is a failure, the step may be tried ` +
+      "again until you cancel the invocation. " +
+      'When that has ended, "stet invocations rerun" can give it another one';
     throw new AdminError("INVOCATION_CONFLICT", text);
   }
   outcomeOrThrow(invocationOperationOutcome(request, reply));
