@@ -100,10 +100,10 @@ const WAITING_WRITES_MAX = 50_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const IDS_MAX = 20_000;
 /**
- * Only a new leader's run can overtake a request to begin a draft, and an election takes longer
- * than this. A request that has waited less is refused only since the nodes' clocks differ.
+ * A request to begin a draft that is refused sooner has hardly waited for a leader. Its refusal
+ * most likely shows only that the nodes' clocks differ.
  */
-const OVERTAKEN_AFTER_MS = 1_000;
+const OVERTAKEN_AFTER_MS = 200;
 
 /**
  * Writes and reads streams from any node. If the stream itself refuses a request, the refusal is
