@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
 
@@ -121,4 +122,19 @@ test.each([
   await ask({ wantsReceipt: givesReceipts });
 
   expect([await ask(options), count]).toEqual([heard, requestCount]);
+});
+
+test("an idle connection is closed before Gunicorn would close it, after two seconds", async () => {
+  const ports: unknown[] = [];
+  const answer: RequestListener = (request, response) => {
+    ports.push(request.socket.remotePort);
+    response.end();
+  };
+  const ask = await connect(answer, answer);
+  await ask({ wantsReceipt: false });
+
+  await sleep(2_000);
+  await ask({ wantsReceipt: false });
+
+  expect(new Set(ports).size).toBe(2);
 });

@@ -41,9 +41,9 @@ import { AddressSpread, Route } from "./workers/address-spread.ts";
 
 /**
  * Idle time after which a keep-alive connection is not reused, whatever the settings. HTTP/1.1 has
- * no ping, and many servers close theirs after 5 s, which would fail a request that is on its way.
+ * no ping, and Gunicorn closes its own after 2 s, which would fail a request that is on its way.
  */
-const KEPT_IDLE_MS_MAX = 4_000;
+const KEPT_IDLE_MS_MAX = 1_500;
 /** A receipt takes less time than this. */
 const CLOSING_MS_MAX = 1000;
 
