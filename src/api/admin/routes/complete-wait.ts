@@ -216,7 +216,7 @@ async function completeStep(
     const text =
       `Step ${index} has a result, which stays. If that is a failure, the step may be tried ` +
       "again until you cancel the invocation. " +
-      'When that has ended, "stet invocations rerun" can give it another one';
+      'After that, "stet invocations rerun" can give it another, unless it has a timeout';
     throw new AdminError("INVOCATION_CONFLICT", text);
   }
   outcomeOrThrow(invocationOperationOutcome(request, reply));
