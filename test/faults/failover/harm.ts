@@ -101,14 +101,17 @@ export function slowLookUps(names: NameServer): Mend {
 }
 
 /** Flips a bit in the middle of the node's largest table file. Only the node can mend that. */
-export function flipBit({ name, process }: ClusterNode): void {
+export function flipBit({ name, process }: ClusterNode, placeCount = 1): void {
   const [largest] = globSync(join(process.dataFolder, "db/**/*.sst"))
     .map((path) => ({ path, size: statSync(path, { throwIfNoEntry: false })?.size ?? 0 }))
     .toSorted((a, b) => b.size - a.size);
   if (largest === undefined) throw new Error(`${name} has no table file yet`);
-  const [file, byte, at] = [openSync(largest.path, "r+"), Buffer.alloc(1), largest.size >> 1];
-  readSync(file, byte, 0, 1, at);
-  writeSync(file, Buffer.of(byte.readUint8() ^ 4), 0, 1, at);
+  const [file, byte] = [openSync(largest.path, "r+"), Buffer.alloc(1)];
+  for (let place = 1; place <= placeCount; place++) {
+    const at = Math.floor((largest.size * place) / (placeCount + 1));
+    readSync(file, byte, 0, 1, at);
+    writeSync(file, Buffer.of(byte.readUint8() ^ 4), 0, 1, at);
+  }
   closeSync(file);
 }
 

@@ -22,6 +22,8 @@ const PROBATION_MS = 30_000;
 const SAVED_BYTES = 100_000;
 /** `faulty.c` reads its control file every 20 ms. */
 const FAULT_NOTICED_MS = 100;
+/** A block that the node has cached is never read again: a compaction rewrites it from there. */
+const FLIPPED_PLACES = 8;
 const ADMIN = ["--admin", "http://stet:9070"];
 
 /** These nodes have been unfit since their start, so a relapse would double their probation. */
@@ -183,11 +185,11 @@ export const HALF_BROKEN: readonly DayEvent[] = [
       expect(damageOf(node));
       // A compaction that meets the bit ends all writes, and so the process.
       const endOutage = site.noteOutage(node);
-      harm.flipBit(node);
+      harm.flipBit(node, FLIPPED_PLACES);
       const verify = () => site.stet("partitions", "verify", ...ADMIN);
       const first = verify();
       return {
-        summary: `a bit flips in a table file of ${node.name}`,
+        summary: `bits flip in a table file of ${node.name}`,
         async repair() {
           await first;
           await until(() => !harm.hasReplacedStore(node) && "the node keeps its store");
