@@ -100,7 +100,7 @@ export function slowLookUps(names: NameServer): Mend {
   };
 }
 
-/** Flips a bit in the middle of the node's largest table file. Only the node can mend that. */
+/** Flips bits, evenly spread over the node's largest table file. Only the node can mend that. */
 export function flipBit({ name, process }: ClusterNode, placeCount = 1): void {
   const [largest] = globSync(join(process.dataFolder, "db/**/*.sst"))
     .map((path) => ({ path, size: statSync(path, { throwIfNoEntry: false })?.size ?? 0 }))
