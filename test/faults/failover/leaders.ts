@@ -58,8 +58,10 @@ export async function spreadLeaders(cluster: TestCluster): Promise<void> {
       loads.set(leaderNode, (loads.get(leaderNode) ?? 0) + 1);
     }
     const moves: LeaderMove[] = [];
-    for (const { partitionId, leaderNode = 0 } of partitions) {
-      const [least] = [...loads].toSorted((left, right) => left[1] - right[1]);
+    for (const { partitionId, leaderNode = 0, members } of partitions) {
+      // With threads, only one node of each machine has a replica.
+      const holders = [...loads].filter(([id]) => members.some(({ nodeId }) => nodeId === id));
+      const [least] = holders.toSorted((left, right) => left[1] - right[1]);
       const load = loads.get(leaderNode) ?? 0;
       if (least === undefined || load - least[1] < 2) continue;
       moves.push({ partitionId, nodeId: least[0] });
