@@ -25,6 +25,7 @@ test.each([
     15_000,
   ],
   ["is silent like all others", "1 silent, 2 silent, 3 silent", 1],
+  ["has ended before another returns", "1 silent, 1 closed, 3 silent, 3 connected", Infinity],
   ["is heard again", "1 silent, 1 connected", 0],
 ])("a node that %s", (_, changes, expectedMs) => {
   let nowMs = 0;

@@ -32,3 +32,19 @@ test.each([
 
   expect(awaitStepOrEnd).toHaveBeenCalledTimes(waits);
 });
+
+test.each([
+  [{ kind: "invoked" }, true],
+  [{ kind: "invoked", pin: {} }, false],
+  [{ kind: "paused" }, false],
+])("beside hidden steps, the move of a call that is %j is refused: %s", async (later, is) => {
+  const metadata = { target: { service: "Svc" } };
+  const read = vi.fn().mockReturnValueOnce({ kind: "invoked", isPausing: true, metadata });
+  const schema = { resolveHandler: () => ({ deploymentId: "dp" }), deployment: () => ({}) };
+  const context = { read: read.mockReturnValue(later), schema, awaitStepOrEnd: async () => true };
+
+  const request = { kind: "resume-invocation", deployment: { kind: "latest" } };
+  const built = await buildLogCommand(stub(request), stub(context));
+
+  expect("reply" in built).toBe(is);
+});
