@@ -15,7 +15,6 @@ export class StallWatch {
   readonly #clock: Clock;
   /** It is undefined while the node has no peers. */
   #ranAtMs: number | undefined;
-  #doubtsUntilMs = 0;
   /** The last stall began at this wall-clock time, and ended at this monotonic one. */
   #last = { beganAtMs: 0, endedAtMs: Number.NEGATIVE_INFINITY };
   #count = 0;
@@ -46,11 +45,10 @@ export class StallWatch {
     if (this.#ranAtMs === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#ranAtMs > GAP_MS) {
-      this.#doubtsUntilMs = nowMs + DOUBT_MS;
       this.#last = { beganAtMs: this.#clock.nowMs() - (nowMs - this.#ranAtMs), endedAtMs: nowMs };
       this.#count++;
     }
     this.#ranAtMs = nowMs;
-    return nowMs < this.#doubtsUntilMs;
+    return nowMs - this.#last.endedAtMs < DOUBT_MS;
   }
 }

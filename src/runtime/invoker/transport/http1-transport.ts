@@ -112,10 +112,12 @@ export class Http1Transport implements Transport {
       sent.on("response", (response) => {
         this.#continues.noteResponse(onReceived !== undefined, response, performance.now());
       });
-      sent.once("continue", () => {
-        this.#givesReceipts = true;
-      });
-      if (onReceived !== undefined) stream.awaitContinue(sent, onReceived, this.#givesReceipts);
+      if (onReceived !== undefined) {
+        stream.awaitContinue(sent, onReceived, this.#givesReceipts);
+        sent.once("continue", () => {
+          this.#givesReceipts = true;
+        });
+      }
       stream.start(sent, this.#options.connectTimeoutMs, request.whenSendable);
       if (request.takesBrokenHead === true) stream.takeBrokenHead();
     } catch (cause) {
