@@ -1,5 +1,6 @@
 /** Handlers of the official SDK that count the starts of their steps, and wait for the test. */
 
+import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
@@ -153,7 +154,8 @@ export async function deployJobs(admin: string, host = "127.0.0.1"): Promise<() 
   ];
   for (const [index, server] of servers.entries()) {
     await once(server.listen(0, host), "listening");
-    const uri = `http://${host}:${(server.address() as AddressInfo).port}`;
+    // The system may hand out the port of an earlier deployment again, so the path differs.
+    const uri = `http://${host}:${(server.address() as AddressInfo).port}/${randomUUID()}`;
     const body = { uri, use_http_11: index === 1 };
     expect((await exchange("POST", `${admin}/deployments`, body)).status).toBe(201);
   }
