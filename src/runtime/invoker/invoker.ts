@@ -419,7 +419,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   atWork(asksToSuspend: boolean): readonly TrackedInvocation[] {
     const invocations = this.#invocations.values().filter(({ phase, stream }) => {
-      return phase !== "backing-off" && stream?.isAwaiting !== true;
+      return phase !== "backing-off" && stream?.isAtRest !== true;
     });
     if (!asksToSuspend) return invocations;
     for (const { stream } of invocations) if (stream?.isInStep === false) stream.askToSuspend();

@@ -54,8 +54,8 @@ export interface NodeInvoker extends Invoker {
    */
   windDown(timeoutMs?: number, awaitPeers?: AwaitPeers): Promise<void>;
   /**
-   * Returns the invocations that are running or about to run. Omits those whose handler reports
-   * that it is waiting, and those that back off.
+   * Returns the invocations that are running or about to run. Omits those whose handler waits
+   * with an open request, and those that back off.
    * @param asksToSuspend also asks their handlers to suspend, which only waiting handlers do. A
    *   handler in a step is not asked, since it could then no longer be notified of a timeout.
    */

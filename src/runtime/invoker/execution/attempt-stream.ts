@@ -158,6 +158,11 @@ export class AttemptStream
     return this.#attempt.isAwaiting;
   }
 
+  /** A handler whose request has ended cannot wait, even if it says so: it is about to suspend. */
+  get isAtRest(): boolean {
+    return this.#attempt.isAwaiting && this.#attempt.phase === "live";
+  }
+
   /** Whether a `ctx.run` step of the handler may be running. */
   get isInStep(): boolean {
     return hasRunningStep(this.#attempt) || this.hidesSteps;

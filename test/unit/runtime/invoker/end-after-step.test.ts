@@ -1,7 +1,7 @@
 /** An attempt that is to end, for an operator, when its steps have. */
 import { expect, test } from "vitest";
 import { FakeNode, SERVICE } from "./fake-node.ts";
-import { error, proposal, run, sleep, suspension } from "./messages.ts";
+import { awaiting, error, proposal, run, sleep, suspension } from "./messages.ts";
 import { kindsOf } from "./observations.ts";
 
 const ASKED_FOR = { kind: "pause", cause: undefined, isAskedFor: true };
@@ -100,4 +100,16 @@ test("reports nothing more once it has suspended outside steps", () => {
   node.pass(30_000);
 
   expect(node.events.at(-1)).toMatchObject({ kind: "suspend" });
+});
+
+test("is at work until it has suspended, though its handler says that it waits", () => {
+  const node = new FakeNode();
+  const id = node.invoke(SERVICE);
+  node.stream.head();
+  node.stream.send(awaiting(17));
+  expect(node.invoker.atWork(false)).toEqual([]);
+
+  node.invoker.endAfterStep(id, 1);
+
+  expect(node.invoker.atWork(false)).toMatchObject([{ invocationId: id }]);
 });
