@@ -30,14 +30,16 @@ async function play(script: (scene: Scene) => Promise<void>): Promise<void> {
     scene.runs.push("end");
     return "spoken";
   };
-  const answer = async (context: stet.Context<string | undefined>, seconds: number) => {
-    const stream = context.stream("answer");
-    const options = { timeout: { seconds: 60 }, maxRetryAttempts: 1 };
-    const result = await stream.run("speak", speak(seconds), options);
-    await stream.close();
-    return result;
-  };
-  const services = [stet.service({ name: "Chat", scope: "none", handlers: { answer } })];
+  const speaker =
+    (options: object) => async (context: stet.Context<string | undefined>, seconds: number) => {
+      const stream = context.stream("answer");
+      const result = await stream.run("speak", speak(seconds), options);
+      await stream.close();
+      return result;
+    };
+  const answer = speaker({ timeout: { seconds: 60 }, maxRetryAttempts: 1 });
+  const handlers = { answer, retry: speaker({}) };
+  const services = [stet.service({ name: "Chat", scope: "none", handlers })];
   const serve = createEndpointHandler({ services, bidirectional: true, logger: () => undefined });
   const bank: BackedUpBank = await BackedUpBank.start({
     seed: 1,
@@ -79,6 +81,27 @@ async function play(script: (scene: Scene) => Promise<void>): Promise<void> {
     },
   );
 }
+
+/** Holds the first request for a draft back, as a proxy may, until the next run has its draft. */
+function delayBegin({ bank }: Scene): void {
+  const post = globalThis.fetch;
+  let isFirst = true;
+  globalThis.fetch = async (url, init) => {
+    if (!isFirst) return await post(url, init);
+    isFirst = false;
+    bank.world.after(10_000, () => void post(url, { ...init, signal: null }));
+    throw new Error("the proxy has hung up");
+  };
+}
+
+test("a request for a draft that arrives after the next attempt's does not end that", () =>
+  play(async (scene) => {
+    delayBegin(scene);
+
+    const result = await scene.ask("POST", "/Chat/retry", 25);
+
+    expect([result, scene.runs]).toEqual(['"spoken"', ["start", "end"]]);
+  }));
 
 test.each([
   [
@@ -137,25 +160,3 @@ test.each(["by hand", 7, null, { refusal: null, draft: "mine" }])(
       expect([result, messages, runs]).toEqual([value, "[]", ["start"]]);
     }),
 );
-
-test("a run begins its draft through a node whose clock is behind that of the last run's", () =>
-  play(async (scene) => {
-    const { bank, former, others } = scene;
-    const behind = assertPresent(others[1]?.run, "the third node runs");
-    behind.process.wallSkewMs -= 900;
-    const post = globalThis.fetch;
-    // A balancer has sent an earlier run's request to the leader, and sends this one elsewhere.
-    globalThis.fetch = async (url, init) => {
-      if (init?.body !== "{}") return await post(url, init);
-      await post(url, init);
-      await bank.deployment.pause(100);
-      return await post(
-        `${url}`.replace(`${former.run?.ports.ingressUrl}`, behind.ports.ingressUrl),
-        init,
-      );
-    };
-
-    const result = await scene.ask("POST", "/Chat/answer", 2);
-
-    expect([result, scene.runs]).toEqual(['"spoken"', ["start", "end"]]);
-  }));

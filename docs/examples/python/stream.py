@@ -25,20 +25,21 @@ def ask_model() -> Iterator[str]:
         raise ConnectionError("the model has hung up")
 
 
-def post(url: str, messages: list) -> bytes:
+def post(context: Context, path: str, messages: list) -> bytes:
     """Raises an error if Stet refuses, which also ends a run that a later one has replaced."""
-    headers = {"content-type": "application/json"}
+    attempt = context.request().attempt_headers
+    url, start = attempt["stet-ingress-url"] + path, attempt["stet-attempt-start"]
+    headers = {"content-type": "application/json", "stet-attempt-start": start}
     request = urllib.request.Request(url, json.dumps(messages).encode(), headers)
     with urllib.request.urlopen(request, timeout=60) as response:
         return response.read()
 
 
 def write_draft(context: Context, begin: str) -> dict:
-    ingress = context.request().attempt_headers["stet-ingress-url"]
-    draft = json.loads(post(ingress + begin, []))
+    draft = json.loads(post(context, begin, []))
     tokens = []
     for token in ask_model():
-        post(ingress + draft["path"], [token])
+        post(context, draft["path"], [token])
         tokens.append(token)
     return {"text": "".join(tokens), "commit": {"draft": draft["id"], "messages": len(tokens)}}
 

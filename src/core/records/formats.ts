@@ -226,7 +226,7 @@ const FIRST_FORMATS = {
   "lost-step-charges": 8,
   /** A pause refunds the grant of an attempt or a step's permit, if that never started. */
   "pause-refunds": 8,
-  /** A request to begin a draft has its time, and discards no draft that was asked for later. */
+  /** A request to begin a draft names its attempt, and discards no draft of a later one. */
   "ordered-drafts": 8,
 } as const satisfies Record<string, number>;
 

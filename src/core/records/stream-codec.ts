@@ -88,7 +88,7 @@ const writeCodec = union<StreamWrite>({
   }),
   delete: variant(3, {}),
   ensure: variant(4, {}),
-  begin: variant(5, { writer: field(1, string), askedAtMs: optional(2, uint) }),
+  begin: variant(5, { writer: field(1, string), attemptMs: optional(2, uint) }),
   touch: variant(6, {}),
   refuse: variant(7, problem),
 });
@@ -208,7 +208,7 @@ const writerCodec = message<StreamWriter>({
       id: field(1, string),
       from: optional(2, positionCodec),
       count: field(3, uint),
-      askedAtMs: optional(4, uint),
+      attemptMs: optional(4, uint),
       ...appendOrder,
     }),
   ),

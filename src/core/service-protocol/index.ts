@@ -23,6 +23,7 @@ export { encodeFrame, encodeFrames, encodeSplitFrame, FrameDecoder } from "./fra
 export type { ProtocolVersion } from "./protocol-version.ts";
 export {
   ATTEMPT_HEADER,
+  ATTEMPT_START_HEADER,
   ATTEMPT_STATE_HEADER,
   chooseProtocolVersion,
   FAILED_ATTEMPTS_HEADER,

@@ -48,6 +48,9 @@ export const WORKER_HEADER = "stet-worker";
 /** The header with the number of an attempt. Only retries have it. */
 export const ATTEMPT_HEADER = "stet-attempt";
 
+/** The header with the time at which an attempt started. A step repeats it to begin a draft. */
+export const ATTEMPT_START_HEADER = "stet-attempt-start";
+
 /** The header by which the libraries bound the retries of a handler's own code. */
 export const FAILED_ATTEMPTS_HEADER = "stet-failed-attempts";
 

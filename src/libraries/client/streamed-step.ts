@@ -105,7 +105,7 @@ async function writeDraft<Message, T>(
   const { append, flush, signal } = writer;
   let draft: string | undefined;
   try {
-    draft = await writer.begin(begin);
+    draft = await writer.begin(begin, context.request().attemptHeaders);
     const result = await control.run(failures, (run) => action({ ...run, append, flush, signal }));
     // `flush` also throws after an abort, in case the action has caught the abort and returned a
     // partial result.

@@ -80,7 +80,7 @@ export class DeploymentClients {
   budgets: BuiltInCallParser = () => ({ notYet: "the node is starting" });
   /** Fetches the latest registry. It is set when the features open. */
   refreshSchema: () => Promise<unknown> = () => Promise.resolve();
-  readonly stalls: StallWatch;
+  readonly #stalls: StallWatch;
   readonly #conditions: Conditions;
   readonly #transports: DeploymentTransports<Transport>;
 
@@ -143,7 +143,7 @@ export class DeploymentClients {
       (id) => schema().deployment(id) !== undefined,
       options.caches,
     );
-    this.stalls = new StallWatch(world.clock);
+    this.#stalls = new StallWatch(world.clock);
     this.reach = this.#createReach(world.clock, schema, asking, observer);
     this.trials = new ReleaseCallCounter(world.clock);
     this.signsOfLife = new SignsOfLife(world, (id) => this.invoker.streamOf(id));
@@ -151,8 +151,8 @@ export class DeploymentClients {
       ...invokerSettings(options),
       observer,
       reach: this.reach,
-      hasStalled: () => this.stalls.hasStalled(),
-      countStalls: () => this.stalls.count(),
+      hasStalled: () => this.#stalls.hasStalled(),
+      countStalls: () => this.#stalls.count(),
       tracer: options.tracer,
       trials: this.trials,
       schema,
@@ -185,7 +185,7 @@ export class DeploymentClients {
   /** Compares this node's reach with that of its peers. The node calls this every second. */
   checkReach(cluster: Cluster): void {
     this.reach.tick(cluster);
-    this.stalls.tick(cluster.membership.nodes().length > 1);
+    this.#stalls.tick(cluster.membership.nodes().length > 1);
     // `NODE_CANNOT_LEAD` names the cause. The deployment is up, so nobody should try to start it.
     const { deployment } = cluster.fitness.unfitness ?? {};
     if (deployment !== undefined) this.#conditions.clear("DEPLOYMENT_UNREACHABLE", { deployment });

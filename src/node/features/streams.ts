@@ -22,7 +22,6 @@ export function openStreams(parts: NodeParts) {
     format: () => cluster.format,
     encryption: () => keys?.encryption,
     isHeld: () => parts.released()?.size === 0,
-    arrivalMs: () => parts.deployments.stalls.arrivalMs(),
   });
   const attempts = new AttemptFinder({
     nodeId: cluster.membership.self.nodeId,

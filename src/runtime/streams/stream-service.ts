@@ -91,19 +91,12 @@ export interface StreamServiceOptions {
    * service is resumed, since its steps may have to write.
    */
   isHeld?(): boolean;
-  /** Returns when a request has arrived, which is before now if the process has stood still. */
-  arrivalMs?(): number;
 }
 
 /** The most writes that may be queued or in flight on one node. */
 const WAITING_WRITES_MAX = 50_000;
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 const IDS_MAX = 20_000;
-/**
- * A request to begin a draft that is refused sooner has hardly waited for a leader. Its refusal
- * most likely shows only that the nodes' clocks differ.
- */
-const OVERTAKEN_AFTER_MS = 200;
 
 /**
  * Writes and reads streams from any node. If the stream itself refuses a request, the refusal is
@@ -153,16 +146,10 @@ export class StreamService {
     }
   }
 
-  /** Begins a draft. A success without one means that a later run of the step has begun its own. */
-  async begin(address: StreamAddress, writer: string): Promise<StreamOutcome> {
-    const { clock, format, arrivalMs } = this.#options;
-    const unordered = { kind: "begin", writer } as const;
-    if (!formatAllows(format(), "ordered-drafts")) return await this.write(address, unordered);
-    const askedAtMs = Math.floor(arrivalMs?.() ?? clock.nowMs());
-    const outcome = await this.write(address, { ...unordered, askedAtMs });
-    const isOvertaken = outcome.kind === "done" && outcome.draft === undefined;
-    const isSkew = isOvertaken && clock.nowMs() - askedAtMs < OVERTAKEN_AFTER_MS;
-    return isSkew ? await this.write(address, unordered) : outcome;
+  /** Begins a draft. A success without one means that a later attempt has begun its own. */
+  begin(address: StreamAddress, writer: string, attemptMs?: number): Promise<StreamOutcome> {
+    const isOrdered = formatAllows(this.#options.format(), "ordered-drafts");
+    return this.write(address, { kind: "begin", writer, ...(isOrdered && { attemptMs }) });
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */

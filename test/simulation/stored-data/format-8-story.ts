@@ -123,9 +123,9 @@ async function unstartedPause(calls: LoopedPartition): Promise<void> {
 async function lateDraft(streams: StreamPartition): Promise<void> {
   streams.address = { scope: undefined, name: "late" };
   await streams.call("late-writer", openOf("w", false));
-  for (const askedAtMs of [2, 1])
-    await streams.batch([{ kind: "begin", writer: "w", askedAtMs }], 1, `node ${askedAtMs}`);
-  assert((await streams.head())?.writer?.draft?.askedAtMs === 2, "the later draft stays open");
+  for (const attemptMs of [2, 1])
+    await streams.batch([{ kind: "begin", writer: "w", attemptMs }], 1, `node ${attemptMs}`);
+  assert((await streams.head())?.writer?.draft?.attemptMs === 2, "the later draft stays open");
 }
 
 /** One job counts its own failures, and another one gives up and starts its `onFailure`. */

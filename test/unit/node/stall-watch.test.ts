@@ -44,14 +44,3 @@ test("each stall counts once, also before the next tick", () => {
 
   expect(counts).toEqual([0, 1, 1, 2]);
 });
-
-test("only the input that is read right after a stall may have arrived at its start", () => {
-  let nowMs = 500;
-  const watch = new StallWatch({ nowMs: () => 70_000 + nowMs, monotonicMs: () => nowMs });
-  watch.tick(true);
-
-  const times = [];
-  for (nowMs of [1_000, 4_000, 4_199, 4_200]) times.push(watch.arrivalMs());
-
-  expect(times).toEqual([71_000, 71_000, 71_000, 74_200]);
-});

@@ -41,13 +41,15 @@ func askModel(onToken func(string) error) error {
 
 // Fails if Stet refuses, which also ends a run that a later one has replaced.
 func post(ctx restate.RunContext, path string, messages ...string) ([]byte, error) {
-	stetURL := http.Header(ctx.Request().AttemptHeaders).Get("stet-ingress-url")
+	attempt := http.Header(ctx.Request().AttemptHeaders)
+	stetURL := attempt.Get("stet-ingress-url")
 	body, _ := json.Marshal(messages)
 	request, err := http.NewRequestWithContext(ctx, "POST", stetURL+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, errors.New("the header stet-ingress-url is not a URL")
 	}
 	request.Header.Set("content-type", "application/json")
+	request.Header.Set("stet-attempt-start", attempt.Get("stet-attempt-start"))
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, errors.Unwrap(err) // The outer error quotes the path, with its token.

@@ -26,6 +26,7 @@ import { emptyResponse, jsonResponse } from "../http/responses.ts";
 import type { ParsedStreamRequest } from "./stream-access.ts";
 import type { IngressStreamOptions } from "./stream-options.ts";
 import {
+  readAttemptStartHeader,
   readContentType,
   readExpiryHeaders,
   readProducerHeaders,
@@ -113,10 +114,11 @@ export class StreamWriteHandler {
    */
   async begin(request: ParsedStreamRequest, writer: string): Promise<IngressResponse> {
     const { address } = request.target;
-    const { draft } = requireSuccess(await this.#options.service.begin(address, writer));
+    const attemptMs = readAttemptStartHeader(request.exchange.headers);
+    const { draft } = requireSuccess(await this.#options.service.begin(address, writer, attemptMs));
     if (draft === undefined) {
-      // The libraries retry after this status, in case the run is the current one after all.
-      const text = "This request has waited for a leader, and a later run has begun its draft";
+      // The libraries retry after this status, in case a wrong clock has caused it.
+      const text = "A later attempt of this call has begun its own draft";
       throw new IngressError("PARTITION_UNAVAILABLE", text);
     }
     const token = this.#options.signingKeys.sign({ kind: "draft", ...address, draft });

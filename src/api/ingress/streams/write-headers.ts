@@ -1,5 +1,6 @@
 /** Reads the headers with which clients create streams and append to them. */
 import type { StreamExpiry, StreamProducer } from "#core/model/index";
+import { ATTEMPT_START_HEADER } from "#core/service-protocol/index";
 import { parseStreamTime } from "#runtime/streams/handler-calls";
 import { STREAM_TTL_MS_MAX } from "#runtime/streams/parameters";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -64,6 +65,12 @@ export function readProducerHeaders(headers: Headers): StreamProducer | undefine
     epoch: readNumber("Producer-Epoch", epoch, Number.MAX_SAFE_INTEGER),
     sequence: readNumber("Producer-Seq", sequence, Number.MAX_SAFE_INTEGER),
   };
+}
+
+export function readAttemptStartHeader(headers: Headers): number | undefined {
+  const text = findHeader(headers, ATTEMPT_START_HEADER);
+  if (text === undefined) return undefined;
+  return readNumber(ATTEMPT_START_HEADER, text, Number.MAX_SAFE_INTEGER);
 }
 
 export function refuseStreamForkHeaders(headers: Headers): void {

@@ -65,10 +65,10 @@ export type StreamWrite =
   /** Creates an empty JSON stream, unless the stream already exists with any content type. */
   | { readonly kind: "ensure" }
   /**
-   * Discards the writer's uncommitted messages (its draft), and begins a new draft. `askedAtMs` is
-   * the time at which the request reached its node. Format 8.
+   * Discards the writer's uncommitted messages (its draft), and begins a new draft. `attemptMs` is
+   * the time at which the asking attempt started, if the request names it. Format 8.
    */
-  | { readonly kind: "begin"; readonly writer: string; readonly askedAtMs?: number | undefined }
+  | { readonly kind: "begin"; readonly writer: string; readonly attemptMs?: number | undefined }
   /** Records a read, which extends a TTL. */
   | { readonly kind: "touch" }
   /**

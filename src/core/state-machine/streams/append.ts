@@ -56,7 +56,7 @@ export function appendToStream(
   } else {
     const from = draft.from ?? (messages && head.end);
     const count = draft.count + (messages?.count ?? 0);
-    const written = { id: draft.id, from, count, askedAtMs: draft.askedAtMs, order, producers };
+    const written = { id: draft.id, from, count, attemptMs: draft.attemptMs, order, producers };
     changeStreamHead(edit, { writer: { ...head.writer, draft: written } });
   }
   return { ...streamSuccess(edit.head, true), sequence: producer?.sequence };

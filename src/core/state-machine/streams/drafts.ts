@@ -58,18 +58,18 @@ export function openWriter(
 }
 
 /**
- * A request that has waited in a cut-off node may arrive after that of the next run. It then begins
- * no draft, since it would end the run that counts.
+ * A request that has waited in a cut-off node may arrive after that of the next attempt. It then
+ * begins no draft, since it would end the run that counts.
  */
 export function beginDraft(
   edit: StreamEdit,
-  { writer: writerId, askedAtMs }: StreamWrite & { readonly kind: "begin" },
+  { writer: writerId, attemptMs }: StreamWrite & { readonly kind: "begin" },
 ): StreamOutcome {
   const { writer, pastDrafts } = edit.head;
   if (writer?.id !== writerId) return writerEndedRefusal(edit.head);
-  const openAtMs = writer.draft?.askedAtMs ?? 0;
+  const openAtMs = writer.draft?.attemptMs ?? 0;
   // A time in the future comes from a wrong clock, and must not keep all later runs out.
-  const isLate = askedAtMs !== undefined && askedAtMs < openAtMs && openAtMs <= edit.turn.nowMs;
+  const isLate = attemptMs !== undefined && attemptMs < openAtMs && openAtMs <= edit.turn.nowMs;
   if (isLate) return streamSuccess(edit.head, false);
   const problem = findTooManyDiscarded(edit.head);
   if (problem !== undefined) return problem;
@@ -77,7 +77,7 @@ export function beginDraft(
   // journal has recorded.
   const id = `${nextOffsetHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
   endDraft(edit, false);
-  const draft = { id, from: undefined, count: 0, askedAtMs, producers: [], order: undefined };
+  const draft = { id, from: undefined, count: 0, attemptMs, producers: [], order: undefined };
   changeStreamHead(edit, { writer: { ...writer, draft } });
   return { ...streamSuccess(edit.head, true), draft: id };
 }

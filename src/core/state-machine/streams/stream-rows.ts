@@ -63,8 +63,8 @@ export interface OpenDraft extends AppendDedupState {
    * The number of the draft's own messages. Appends from elsewhere may be interleaved with them.
    */
   readonly count: number;
-  /** The time at which the request to begin it reached its node. Format 8. */
-  readonly askedAtMs?: number | undefined;
+  /** The time at which the attempt started that has begun it. Format 8. */
+  readonly attemptMs?: number | undefined;
 }
 
 /** A draft (the messages of one run of a step) that has ended. A commit may still name it. */

@@ -85,11 +85,11 @@ async def _write_draft(
     keep: bool,
 ) -> dict[str, object]:
     # Only a run needs the address: `stet replay` sends none.
-    ingress = find_ingress_url(context.request().attempt_headers)
-    writer = DraftWriter(ingress, to_json, state_listener())
+    attempt = context.request().attempt_headers
+    writer = DraftWriter(find_ingress_url(attempt), to_json, state_listener())
     draft = None
     try:
-        draft = await writer.begin(begin)
+        draft = await writer.begin(begin, attempt)
         result = await writer.write(lambda: action.perform(writer))
     except FinalRefusalError as refusal:
         # The refusal becomes the result. A retry would repeat costly work, and be refused again.

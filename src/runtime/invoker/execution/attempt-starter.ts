@@ -191,12 +191,13 @@ export class AttemptStarter {
     if (state.isCut === true) environment.observer.onEagerStateTruncated?.();
     const shared = { limits: environment.limits, resolveCommand };
     const context = attemptContextOf(active.invocationId, input, plan, shared);
+    const nowMs = this.#options.clock.nowMs();
     const replay = encodeReplay(active.invocationId, input, {
       version,
       libraryOrder: plan.libraryOrder,
       state,
       retryCount: active.retry.failuresSinceEntry,
-      nowMs: this.#options.clock.nowMs(),
+      nowMs,
     });
     const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
     const owner = this.#parts.ownerOf(active);
@@ -223,7 +224,8 @@ export class AttemptStarter {
       invocationId: active.invocationId,
       target: input.target,
       traceParent: active.traceParent,
-      number: active.attemptCount,
+      number,
+      nowMs: Math.floor(nowMs),
       failedCount: active.host.storesOwnFailures?.() ? (active.retry.ownFailures ?? 0) : undefined,
       isOfLibrary: plan.libraryOrder !== undefined,
       lostCount: active.retry.lostCount ?? 0,

@@ -8,6 +8,7 @@ import {
 } from "#core/model/index";
 import {
   ATTEMPT_HEADER,
+  ATTEMPT_START_HEADER,
   FAILED_ATTEMPTS_HEADER,
   HEARTBEAT_HEADER,
   INGRESS_URL_HEADER,
@@ -44,6 +45,7 @@ export interface AttemptRequestInfo {
   readonly traceParent: string | undefined;
   /** The attempt's number, from 1 on. */
   readonly number: number;
+  readonly nowMs: number;
   /** Without it, the libraries count all attempts, and send no `JobFailure`. */
   readonly failedCount?: number | undefined;
   readonly isOfLibrary?: boolean;
@@ -74,6 +76,7 @@ export class AttemptRequestBuilder {
       headers.push(...identity.headersFor(suffixOf(service, handler), key));
     const { traceParent } = info;
     if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
+    if (!info.deployment.isBuiltIn) headers.push([ATTEMPT_START_HEADER, `${info.nowMs}`]);
     const isRetry = info.number > 1 && !info.deployment.isBuiltIn;
     if (isRetry) headers.push([ATTEMPT_HEADER, `${info.number}`]);
     if ((isRetry || info.isOfLibrary) && info.failedCount !== undefined)

@@ -113,7 +113,7 @@ list.add("SP-3.2", "the invocation request has exactly these headers", async (co
 
   const [plain, keyed] = deployment.attempts.map(({ headers }) => headers);
   // Only Stet sends the headers with its name.
-  const own = ["ingress-url", "attempt", "failed-attempts", "heartbeat", "keep-alive"];
+  const own = "ingress-url attempt attempt-start failed-attempts heartbeat keep-alive".split(" ");
   const optional = ["traceparent", ...own.map((each) => `stet-${each}`)];
   const names = Object.keys(plain ?? {}).filter((each) => !optional.includes(each));
   deepEqual(names.sort(), [

@@ -55,7 +55,7 @@ def write(answers: list[bytes], action: Callable[[DraftWriter], Awaitable[None]]
                 IngressUrl(url, "Check it"), lambda message: message, lambda _: None
             )
             try:
-                await writer.begin("/begin?token=secret")
+                await writer.begin("/begin?token=secret", {})
                 await writer.write(lambda: action(writer))
             finally:
                 await writer.end()

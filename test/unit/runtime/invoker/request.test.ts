@@ -26,6 +26,7 @@ describe("the request", () => {
       ["x-restate-invocation-id", id],
       ["x-restate-service-key", "k%2F1"],
       ["traceparent", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"],
+      ["stet-attempt-start", `${node.clock.nowMs()}`],
     ]);
     expect(startOf(node)).toMatchObject({
       debugId: id,

@@ -168,11 +168,11 @@ describe("a draft", () => {
     ["earlier than the open one", -1_000, -1_001, false],
     ["at the same time", -1_000, -1_000, true],
     ["later", -1_000, -999, true],
-    ["by a node of format 7", -1_000, undefined, true],
+    ["at an unknown time", -1_000, undefined, true],
     ["before one of the future", 3_600_000, -1_000, true],
-  ])("that is asked for %s", async (_, openMs, nextMs, begins) => {
+  ])("whose attempt has started %s", async (_, openMs, nextMs, begins) => {
     const begin = (ms: number | undefined) =>
-      streams.write({ kind: "begin", writer: "w", askedAtMs: ms && streams.partition.nowMs + ms });
+      streams.write({ kind: "begin", writer: "w", attemptMs: ms && streams.partition.nowMs + ms });
     const open = await begin(openMs);
 
     const next = await begin(nextMs);

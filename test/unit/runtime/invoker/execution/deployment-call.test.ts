@@ -11,25 +11,34 @@ import { ID, type Some } from "../parts.ts";
 
 const HEARTBEAT = "stet-heartbeat: for dp_1a";
 const KEEP_ALIVE = "stet-keep-alive: 1";
+const START = "stet-attempt-start: 17";
 
 test.each<[Some<AttemptRequestInfo>, string[]]>([
-  [{ number: 1, lostCount: 0 }, [HEARTBEAT, KEEP_ALIVE]],
+  [{ number: 1, lostCount: 0 }, [HEARTBEAT, KEEP_ALIVE, START]],
   [
     { number: 2, failedCount: 0, lostCount: 1 },
-    [HEARTBEAT, KEEP_ALIVE, "stet-attempt: 2", "stet-failed-attempts: 0", "stet-lost-attempts: 1"],
+    [
+      HEARTBEAT,
+      KEEP_ALIVE,
+      START,
+      "stet-attempt: 2",
+      "stet-failed-attempts: 0",
+      "stet-lost-attempts: 1",
+    ],
   ],
-  [{ number: 2 }, [HEARTBEAT, KEEP_ALIVE, "stet-attempt: 2"]],
+  [{ number: 2 }, [HEARTBEAT, KEEP_ALIVE, START, "stet-attempt: 2"]],
   [{ number: 2, deployment: { isBuiltIn: true } }, []],
   [
     { deployment: { additionalHeaders: [["stet-heartbeat", new Secret("own")]] } },
-    ["stet-heartbeat: own", KEEP_ALIVE],
+    ["stet-heartbeat: own", KEEP_ALIVE, START],
   ],
-  [{ deployment: { lambda: {} } }, [HEARTBEAT]],
+  [{ deployment: { lambda: {} } }, [HEARTBEAT, START]],
   [
     { refusedPermits: { names: ["inv_a.12"], failure: { message: "é", metadata: [["a", "b"]] } } },
     [
       HEARTBEAT,
       KEEP_ALIVE,
+      START,
       'stet-refused-permits: {"permits":[12],"message":"\\u00e9","metadata":{"a":"b"}}',
     ],
   ],
@@ -41,7 +50,7 @@ test.each<[Some<AttemptRequestInfo>, string[]]>([
   const deployment = { ...new FakeSchema().deployment(DEPLOYMENT), ...info.deployment };
 
   const { staticHeaders = [], headers } = builder.requestOf(
-    stub({ version: 7, invocationId: ID, target: SERVICE, ...info, deployment }),
+    stub({ version: 7, invocationId: ID, target: SERVICE, nowMs: 17, ...info, deployment }),
   );
 
   const lines = [...staticHeaders, ...headers].map((header) => header.join(": "));
