@@ -70,6 +70,25 @@ test.each([
   expect(asked).toEqual([askedFor(asking)]);
 });
 
+test("HTTP/1.1 waits for a tunnel that takes longer than a connection may idle", async () => {
+  peer = await startHttp1((_, response) => response.end("answer"), { secure: true });
+  const slow = Object.assign(await startProxy(), { delayMs: 2_000 });
+
+  const { body } = await call("https://service.invalid:9080", slow.url, "http1", "own");
+
+  expect(Buffer.from(body).toString()).toBe("answer");
+});
+
+test.each(["refuses", "is down"])("a request is unsent if its proxy %s", async (fault) => {
+  peer = await startHttp1(() => {}, { secure: true });
+  const { url, close } = await startProxy(503);
+  if (fault === "is down") close();
+
+  const failed = call("https://service.invalid:9080", url, "http1", "own");
+
+  await expect(failed).rejects.toMatchObject({ code: "CONNECT_FAILED", retrySafe: true });
+});
+
 test.each([
   ["h2", "own"],
   ["h2", "node"],

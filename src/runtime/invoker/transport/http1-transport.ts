@@ -163,7 +163,9 @@ export class Http1Transport implements Transport {
     for (const [name, value] of request.headers) headers[name] = value;
     const { host, port, secure } = this.#target;
     const way = { agent: this.#agent, host, port, ...this.#spread.begin(route) };
-    const options = { ...way, method: request.method, headers } as const;
+    // Without its own timeout, a request would give a proxy's tunnel only the agent's idle time.
+    const timeout = this.#options.connectTimeoutMs;
+    const options = { ...way, method: request.method, headers, timeout } as const;
     const maxHeaderSize = this.#options.headerListBytesMax;
     const withPath = { ...options, path: request.path, setDefaultHeaders: true, maxHeaderSize };
     return secure ? requestSecure(withPath) : requestPlain(withPath);
@@ -428,16 +430,15 @@ class Http1Stream implements RequestStream {
       return;
     }
     const code = "code" in cause ? cause.code : undefined;
-    const isConnectError = code !== "ECONNRESET" && code !== "EPIPE";
-    if (!isConnectError) {
+    // The agent hands over no socket until a proxy's tunnel is open.
+    const isUnsent = this.#sentAtMs === Number.NEGATIVE_INFINITY;
+    if (!isUnsent && (code === "ECONNRESET" || code === "EPIPE")) {
       this.fail(lost(cause));
       return;
     }
     const message =
       `Connection to the deployment could not be opened: ` + `${describeNetworkError(cause)}`;
-    this.fail(
-      new TransportError("CONNECT_FAILED", message, { cause, retrySafe: this.#isConnecting }),
-    );
+    this.fail(new TransportError("CONNECT_FAILED", message, { cause, retrySafe: isUnsent }));
   }
 }
 
