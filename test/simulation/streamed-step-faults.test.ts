@@ -38,7 +38,7 @@ async function play(script: (scene: Scene) => Promise<void>): Promise<void> {
       return result;
     };
   const answer = speaker({ timeout: { seconds: 60 }, maxRetryAttempts: 1 });
-  const handlers = { answer, retry: speaker({}) };
+  const handlers = { answer, retry: speaker({}), twice: speaker({ maxRetryAttempts: 2 }) };
   const services = [stet.service({ name: "Chat", scope: "none", handlers })];
   const serve = createEndpointHandler({ services, bidirectional: true, logger: () => undefined });
   const bank: BackedUpBank = await BackedUpBank.start({
@@ -94,14 +94,17 @@ function delayBegin({ bank }: Scene): void {
   };
 }
 
-test("a request for a draft that arrives after the next attempt's does not end that", () =>
-  play(async (scene) => {
-    delayBegin(scene);
+test.each(["retry", "twice"])(
+  "in %s, a late request for a draft does not end the next run",
+  (name) =>
+    play(async (scene) => {
+      delayBegin(scene);
 
-    const result = await scene.ask("POST", "/Chat/retry", 25);
+      const result = await scene.ask("POST", `/Chat/${name}`, 25);
 
-    expect([result, scene.runs]).toEqual(['"spoken"', ["start", "end"]]);
-  }));
+      expect([result, scene.runs]).toEqual(['"spoken"', ["start", "end"]]);
+    }),
+);
 
 test.each([
   [

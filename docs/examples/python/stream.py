@@ -28,8 +28,10 @@ def ask_model() -> Iterator[str]:
 def post(context: Context, path: str, messages: list) -> bytes:
     """Raises an error if Stet refuses, which also ends a run that a later one has replaced."""
     attempt = context.request().attempt_headers
-    url, start = attempt["stet-ingress-url"] + path, attempt["stet-attempt-start"]
-    headers = {"content-type": "application/json", "stet-attempt-start": start}
+    url, start = attempt["stet-ingress-url"] + path, attempt.get("stet-attempt-start")
+    headers = {"content-type": "application/json"}
+    if start is not None:
+        headers["stet-attempt-start"] = start
     request = urllib.request.Request(url, json.dumps(messages).encode(), headers)
     with urllib.request.urlopen(request, timeout=60) as response:
         return response.read()

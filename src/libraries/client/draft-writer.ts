@@ -6,7 +6,6 @@ import { errorMessage } from "#base/error-message";
 import { utf8Length } from "#base/utf8";
 import type { IngressUrl } from "./ingress-url.ts";
 import { STATE_HEADER } from "./running-steps.ts";
-import type { StreamContext } from "./stream-types.ts";
 
 /** Half of what a node, or nginx, takes in one request by default. */
 const BATCH_BYTES_MAX = 512 * 1024;
@@ -24,8 +23,6 @@ const REQUEST_MS_MAX = 35_000;
  */
 const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
 const REASON_CHARACTERS_MAX = 300;
-/** With this header of its attempt, a request that arrives late ends no later attempt's draft. */
-const START_HEADER = "stet-attempt-start";
 /**
  * The HTTP statuses that make `begin` fail terminally: the writer has ended, or its stream is gone
  * or full. A 401 is not terminal: it means that the configured address leads to another cluster,
@@ -37,8 +34,6 @@ const FINAL_FOR_APPEND = [400, 413];
 
 /** A refusal that every further run of the step would get as well. */
 export class FinalRefusal extends Error {}
-
-type AttemptHeaders = ReturnType<StreamContext["request"]>["attemptHeaders"];
 
 interface HttpResult {
   /** The HTTP status, or 0 if no response arrived. */
@@ -74,13 +69,8 @@ export class DraftWriter {
    * Begins a draft and returns its id. It does not retry a failed request: the step has done no
    * work yet, so retrying the whole step costs nothing.
    */
-  async begin(path: string, attempt?: AttemptHeaders): Promise<string> {
-    const start = attempt?.get(START_HEADER);
-    const answer = await this.#post(
-      path,
-      "{}",
-      typeof start === "string" ? { [START_HEADER]: start } : {},
-    );
+  async begin(path: string, headers = {}): Promise<string> {
+    const answer = await this.#post(path, "{}", headers);
     const { id, path: own } = membersOf(answer);
     if (typeof id !== "string" || typeof own !== "string") {
       throw this.#failureOf(answer, FINAL_FOR_BEGIN);

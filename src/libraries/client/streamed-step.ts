@@ -13,6 +13,7 @@ type Written<T> =
 
 /** An offset that no stream has. A read from it returns at once, and changes nothing. */
 const NO_OFFSET = "9000000000000000_0000000000000000";
+const START_HEADER = "stet-attempt-start";
 
 export interface StreamedStep<Message, T> {
   readonly context: StreamContext;
@@ -105,7 +106,7 @@ async function writeDraft<Message, T>(
   const { append, flush, signal } = writer;
   let draft: string | undefined;
   try {
-    draft = await writer.begin(begin, context.request().attemptHeaders);
+    draft = await writer.begin(begin, orderOf(context, failures));
     const result = await control.run(failures, (run) => action({ ...run, append, flush, signal }));
     // `flush` also throws after an abort, in case the action has caught the abort and returned a
     // partial result.
@@ -122,6 +123,15 @@ async function writeDraft<Message, T>(
   } finally {
     writer.end();
   }
+}
+
+/**
+ * Returns the header by which a request that arrives late ends no later run's draft. A step with
+ * bounded retries has several runs in one attempt.
+ */
+function orderOf(context: StreamContext, failures: number): Record<string, string> {
+  const start = context.request().attemptHeaders?.get(START_HEADER);
+  return typeof start === "string" ? { [START_HEADER]: `${Number(start) + failures}` } : {};
 }
 
 /**

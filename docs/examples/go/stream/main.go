@@ -49,7 +49,9 @@ func post(ctx restate.RunContext, path string, messages ...string) ([]byte, erro
 		return nil, errors.New("the header stet-ingress-url is not a URL")
 	}
 	request.Header.Set("content-type", "application/json")
-	request.Header.Set("stet-attempt-start", attempt.Get("stet-attempt-start"))
+	if start := attempt.Get("stet-attempt-start"); start != "" {
+		request.Header.Set("stet-attempt-start", start)
+	}
 	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, errors.Unwrap(err) // The outer error quotes the path, with its token.

@@ -117,8 +117,8 @@ export class StreamWriteHandler {
     const attemptMs = readAttemptStartHeader(request.exchange.headers);
     const { draft } = requireSuccess(await this.#options.service.begin(address, writer, attemptMs));
     if (draft === undefined) {
-      // The libraries retry after this status, in case a wrong clock has caused it.
-      const text = "A later attempt of this call has begun its own draft";
+      // The libraries take this status for a failure of the run, which may be tried again.
+      const text = "A later run of this step has begun its own draft";
       throw new IngressError("PARTITION_UNAVAILABLE", text);
     }
     const token = this.#options.signingKeys.sign({ kind: "draft", ...address, draft });

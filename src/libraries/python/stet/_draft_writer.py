@@ -27,8 +27,6 @@ _REQUEST_SECONDS_MAX = 35
 #: that the step need not repeat its work, such as a call to an LLM.
 _RETRY_SECONDS = tuple(min(0.05 * 2**count, 2) for count in range(14))
 _REASON_CHARACTERS_MAX = 300
-#: With this header of its attempt, a request that arrives late ends no later attempt's draft.
-_START_HEADER = "stet-attempt-start"
 #: The HTTP statuses that make `begin` fail terminally: the writer has ended, or its stream is gone
 #: or full. A 401 means that the address leads to another cluster, which an operator can fix.
 _FINAL_FOR_BEGIN = (403, 404, 409, 413)
@@ -79,13 +77,12 @@ class DraftWriter:
         self._flush_count = 0
         self._became_urgent = asyncio.Event()
 
-    async def begin(self, path: str, attempt: Mapping[str, str]) -> str:
+    async def begin(self, path: str, headers: Mapping[str, str]) -> str:
         """Begins a draft and returns its id.
 
         It does not retry: the step has done no work yet, so retrying all of it costs nothing.
         """
-        start = attempt.get(_START_HEADER)
-        answer = await self._post(path, b"{}", {_START_HEADER: start} if start else {})
+        answer = await self._post(path, b"{}", headers)
         match _members_of(answer):
             case {"id": str(draft), "path": str(own)}:
                 self._path = own

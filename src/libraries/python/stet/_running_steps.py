@@ -216,6 +216,11 @@ def attempt() -> int:
     return int(run.steps.headers.get(_NUMBER_HEADER, 1)) + run.failures
 
 
+def failure_count() -> int:
+    """Returns the number of the current step's failures that the journal has."""
+    return _current("A draft").failures
+
+
 def state_listener() -> Callable[[str | None], None]:
     """Returns the function that takes what the answer to an append says about the attempt."""
     return _current("A draft").steps.on_state

@@ -12,12 +12,13 @@ from ._draft_writer import DraftWriter, FinalRefusalError
 from ._ingress_url import find_ingress_url
 from ._operation import AbandonedError, CancelledError, Operation, call
 from ._retries import RunStep, run_step
-from ._running_steps import state_listener
+from ._running_steps import failure_count, state_listener
 from ._steps import Action
 
 STREAMS = "stet.streams"
 #: An offset that no stream has. A read from it returns at once, and changes nothing.
 _NO_OFFSET = "9000000000000000_0000000000000000"
+_START_HEADER = "stet-attempt-start"
 
 
 def streamed_step(
@@ -85,11 +86,11 @@ async def _write_draft(
     keep: bool,
 ) -> dict[str, object]:
     # Only a run needs the address: `stet replay` sends none.
-    attempt = context.request().attempt_headers
-    writer = DraftWriter(find_ingress_url(attempt), to_json, state_listener())
+    ingress = find_ingress_url(context.request().attempt_headers)
+    writer = DraftWriter(ingress, to_json, state_listener())
     draft = None
     try:
-        draft = await writer.begin(begin, attempt)
+        draft = await writer.begin(begin, _order_of(context))
         result = await writer.write(lambda: action.perform(writer))
     except FinalRefusalError as refusal:
         # The refusal becomes the result. A retry would repeat costly work, and be refused again.
@@ -103,6 +104,15 @@ async def _write_draft(
     finally:
         await writer.end()
     return {"result": result, "draft": draft, "messages": writer.count}
+
+
+def _order_of(context: restate.Context) -> dict[str, str]:
+    """Returns the header by which a request that arrives late ends no later run's draft.
+
+    A step with bounded retries has several runs in one attempt.
+    """
+    start = context.request().attempt_headers.get(_START_HEADER)
+    return {} if start is None else {_START_HEADER: str(int(start) + failure_count())}
 
 
 def _fail(context: restate.Context, name: str, message: str) -> Operation[Any]:
