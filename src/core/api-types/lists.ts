@@ -356,6 +356,7 @@ export interface InvocationStatusCount {
   readonly status: string;
   readonly is_workflow: boolean;
   readonly has_journal: boolean;
+  readonly has_run: boolean;
   /** Only a query with `onlyRuns` computes this. */
   readonly is_restarted: boolean;
   readonly count: number;

@@ -224,7 +224,10 @@ const FIRST_FORMATS = {
   "extended-tool-keys": 8,
   /** A lost attempt pays for the permits that it had, even if its steps are not in the journal. */
   "lost-step-charges": 8,
-  /** A pause refunds the grant of an attempt or a step's permit, if that never started. */
+  /**
+   * A pause refunds the grant of an attempt or a step's permit, if that never started. A started
+   * call can be paused and moved while it waits for a limit.
+   */
   "pause-refunds": 8,
   /** A request to begin a draft names its attempt, and discards no draft of a later one. */
   "ordered-drafts": 8,

@@ -14,6 +14,7 @@ const PAGE = readFileSync(new URL("../../../docs/bulk-operations.md", import.met
 const GUIDE = PAGE.split("## Recover from a bad deploy")[1]?.split("\n## ")[0] ?? "";
 
 const charges: string[] = [];
+let unblocked = Promise.withResolvers<void>();
 let node: NodeProcess;
 
 beforeAll(async () => {
@@ -30,7 +31,15 @@ async function deploy({ isBad }: { readonly isBad: boolean }) {
   };
   const checkOut = (context: restate.Context, order: string): Promise<void> =>
     context.serviceClient<{ charge: typeof charge }>({ name: "Payments" }).charge(order);
-  const services = [restate.service({ name: "Payments", handlers: { charge, checkOut } })];
+  const ship = async (context: restate.Context, order: string) => {
+    await context.run("charge", () => void charges.push(order));
+    await context.sleep(3_000);
+    return isBad ? "bad" : "good";
+  };
+  const block = (context: restate.Context) => context.run(() => unblocked.promise);
+  const suspending = restate.createServiceHandler({ inactivityTimeout: 100 }, ship);
+  const handlers = { charge, checkOut, ship: suspending, block };
+  const services = [restate.service({ name: "Payments", handlers })];
   const server = createServer(restate.createEndpointHandler({ services, logger: () => {} }));
   const sockets: Socket[] = [];
   server.on("connection", (socket) => sockets.push(socket));
@@ -88,6 +97,35 @@ test("a callee that has failed with its caller charges once after the restart", 
   await whenCounted("unfinished", 0);
   expect(charges.filter((order) => order === "nested")).toHaveLength(1);
 });
+
+test.each(["as printed", "by id"])(
+  "a call that wakes behind a full limit moves %s",
+  async (how) => {
+    unblocked = Promise.withResolvers();
+    const stet = async (...words: string[]) => {
+      const run = await runBuilt([...words, "--yes"], { env: { RESTATE_ADMIN_URL: node.admin } });
+      expect(run.exitCode, run.stderr).toBe(0);
+    };
+    const send = async (handler: string, order: string) =>
+      (await exchange("POST", `${node.ingress}/restate/scope/shop/send/Payments/${handler}`, order))
+        .json.invocationId;
+    await stet("rules", "set", "shop", "--concurrency", "1");
+    const bad = await deploy({ isBad: true });
+    const id = await send("ship", how);
+    await eventually(() => expect(charges).toContain(how));
+    await deploy({ isBad: false });
+    await send("block", "");
+    await whenCounted("running handler:block", 1);
+    await whenCounted(`queued id:${id} deployment:${bad.id}`, 1);
+
+    if (how === "by id") await stet("invocations", "resume", id, "--deployment", "latest");
+    else for (const verb of ["pause", "resume"]) await runPrinted(verb, bad.id);
+    unblocked.resolve();
+
+    expect((await exchange("GET", `${node.ingress}/restate/attach/${id}`)).json).toBe("good");
+    expect(charges.filter((order) => order === how)).toHaveLength(1);
+  },
+);
 
 test("a rerun without --step says that all steps run again", async () => {
   await deploy({ isBad: true });

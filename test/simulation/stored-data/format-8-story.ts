@@ -39,7 +39,7 @@ const PRODUCER = 51;
 const OTHER_PARTITION = 52;
 
 const RULES = [
-  ...["app", "namesake"].map((path) => limitRule(path, { concurrency: 1 })),
+  ...["app", "namesake", "awaited"].map((path) => limitRule(path, { concurrency: 1 })),
   ...["billed", "refunded"].map((path) => limitRule(path, { budgets: daily(1_000) })),
 ];
 const ORDERED = { ...PIN, libraryOrder: "2" };
@@ -61,6 +61,7 @@ export async function fieldsOfFormat8(partition: TestPartition): Promise<void> {
   await passedLevels(calls);
   await lostSteps(calls);
   await unstartedPause(calls);
+  await queuedPause(calls);
   await failedJob(calls);
   await lateDraft(new StreamPartition(partition));
   await taggedSignals(calls, deliver);
@@ -101,6 +102,19 @@ async function lostSteps(calls: LoopedPartition): Promise<void> {
   }
   const meter = await calls.partition.read(({ limits }) => limits.meters.get("billed"));
   assert(meter?.budgets[0]?.spent === 40, "the budget has paid for four attempts");
+}
+
+/** A call that has run waits for its limit again, and is paused there. */
+async function queuedPause(calls: LoopedPartition): Promise<void> {
+  const flow = { limit: "awaited", cost: [] };
+  const of = { invocationId: local("woken"), requestId: undefined };
+  await calls.invoke("woken", { flow });
+  await calls.attempt("woken", PIN, suspend(9));
+  await calls.invoke("holder", { flow });
+  await calls.apply({ kind: "resume-invocation", ...of, pinChange: { kind: "keep" } });
+  assert((await calls.partition.status(local("woken"))) === "inboxed", "the limit is full");
+  await calls.apply({ kind: "pause-invocation", ...of, afterStep: true });
+  assert((await calls.partition.status(local("woken"))) === "paused", "the call has left");
 }
 
 /** One call is paused before its admitted attempt has started, and one before its step has. */

@@ -13,14 +13,16 @@ export function predictOperationReply(
   const { status } = group;
   const isOver = status === "completed";
   const hasStarted = !isOver && status !== "pending" && status !== "scheduled";
+  const isBackInQueue = status === "pending" && group.has_run;
   switch (request.kind) {
     case "cancel-invocation":
     case "kill-invocation":
       return isOver ? { kind: "already-completed" } : ACCEPTED;
     case "pause-invocation":
-      return hasStarted ? ACCEPTED : refused({ kind: "not-running" });
+      return hasStarted || isBackInQueue ? ACCEPTED : refused({ kind: "not-running" });
     case "resume-invocation": {
       if (isOver) return { kind: "already-completed" };
+      if (isBackInQueue) return ACCEPTED;
       if (!hasStarted) return refused({ kind: "not-started" });
       const moves = request.deployment.kind !== "keep";
       const isAtRest = status === "paused" || status === "suspended";

@@ -71,7 +71,7 @@ export async function findStep(
   const open = all.filter(({ isOpen }) => isOpen);
   const [first, ...others] = prefersOpen && open.length > 0 ? open : all;
   if (first === undefined) {
-    const advice = `"stet invocations journal ${id}" lists its steps`;
+    const advice = `"stet invocations journal ${id}" lists its steps with their numbers`;
     throw invalidField("step", `there is no step ${JSON.stringify(step)}; ${advice}`);
   }
   if (others.length === 0) return first;

@@ -36,8 +36,10 @@ const CONTAINED: Readonly<Partial<Record<TextField, readonly string[]>>> = {
  * searches ids. Numbers and short strings are excluded, since many ids contain them by chance.
  */
 const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
+/** A call that has run is `pending` again while it waits for a limit. */
+export const HAS_RUN_SQL = "(coalesce(epoch_ms(running_at), 0) > 0)";
 const WAITS: Readonly<Record<FilterWaitKind, string>> = {
-  lock: "status = 'pending'",
+  lock: `status = 'pending' AND NOT ${HAS_RUN_SQL}`,
   time: "status = 'scheduled'",
   signal: awaits(AWAIT_KIND_BITS.awakeable | AWAIT_KIND_BITS.namedSignal),
   awakeable: awaits(AWAIT_KIND_BITS.awakeable),

@@ -1,7 +1,7 @@
 import type { InvocationCountsByStatus, ShortInvocation } from "#core/api-types/lists";
 import type { CountsByStatusQuery } from "#core/filter-words/index";
 import { quoteSqlString } from "../engine/query-engine.ts";
-import { bulkOperationFilterSql } from "./conditions.ts";
+import { bulkOperationFilterSql, HAS_RUN_SQL } from "./conditions.ts";
 import { listedInvocationColumnsSql, toListedInvocation } from "./invocation-line.ts";
 import type { InvocationRowSource } from "./row-source.ts";
 
@@ -21,14 +21,15 @@ export async function countInvocationsByStatus(
   const rows = await source.read(`
     SELECT status::VARCHAR AS status,
       coalesce(target_service_ty = 'workflow', false) AS is_workflow,
-      coalesce(journal_size, 0) > 0 AS has_journal,
+      coalesce(journal_size, 0) > 0 AS has_journal, ${HAS_RUN_SQL} AS has_run,
       ${query.onlyRuns === true ? isRestarted : "false"} AS is_restarted, count(*) AS count,
       array_to_string(min_by(id, created_at, ${EXAMPLES_MAX}), ',') AS ids
-    FROM ${source.table} WHERE ${bulkOperationFilterSql(query, source)} GROUP BY 1, 2, 3, 4`);
+    FROM ${source.table} WHERE ${bulkOperationFilterSql(query, source)} GROUP BY ALL`);
   const groups = rows.map((row) => ({
     status: String(row["status"]),
     is_workflow: row["is_workflow"] === true,
     has_journal: row["has_journal"] === true,
+    has_run: row["has_run"] === true,
     is_restarted: row["is_restarted"] === true,
     count: Number(row["count"]),
     ids: String(row["ids"]).split(","),

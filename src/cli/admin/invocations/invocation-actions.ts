@@ -36,6 +36,8 @@ export const KILL_ACTION: InvocationAction = {
   done: "Killed",
   otherwise: "Only unfinished invocations can be killed; `stet invocations purge` deletes results",
 };
+/** A call that has run may wait for a limit again. */
+const IS_BACK_IN_QUEUE = "(status = 'inboxed' AND running_at IS NOT NULL)";
 export const INVOCATION_ACTIONS: readonly InvocationAction[] = [
   CANCEL_ACTION,
   KILL_ACTION,
@@ -59,7 +61,7 @@ export const INVOCATION_ACTIONS: readonly InvocationAction[] = [
   {
     name: "pause",
     description: "pause invocations until you resume them",
-    statuses: "status IN ('invoked', 'suspended')",
+    statuses: `(status IN ('invoked', 'suspended') OR ${IS_BACK_IN_QUEUE})`,
     words: "queued,running,failing,waiting -waits:lock",
     done: "Paused",
     remark: "running steps may still finish",
@@ -68,7 +70,7 @@ export const INVOCATION_ACTIONS: readonly InvocationAction[] = [
   {
     name: "resume",
     description: "resume paused invocations, and retry failing ones immediately",
-    statuses: "status IN ('paused', 'invoked', 'suspended')",
+    statuses: `(status IN ('paused', 'invoked', 'suspended') OR ${IS_BACK_IN_QUEUE})`,
     words: "paused,queued,running,failing,waiting -waits:lock",
     done: "Resumed",
     otherwise: "Only started, unfinished invocations can be resumed",

@@ -9,13 +9,13 @@ import {
 import { confiningTenantOf } from "#core/model/security/tenant-of-call";
 import type { CommandOf, RequestId } from "../command.ts";
 import { completeInvocation, completeUnstarted, type StartedStatus } from "../completion.ts";
-import { hasRunBefore, leaveLimitQueue } from "../flow-control/admission.ts";
+import { hasRunBefore } from "../flow-control/admission.ts";
 import { entriesOfTypes } from "../journal-selection.ts";
 import { reply, sendThroughOutbox } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
-import { pauseWithoutJournalEvent } from "./pause-invocation.ts";
+import { leaveQueueAsPaused, pauseWithoutJournalEvent } from "./pause-invocation.ts";
 
 /** The most journal entries that one record scans for callees. */
 const ENTRIES_PER_RECORD_MAX = 256;
@@ -80,10 +80,7 @@ export function kill(
         completeUnstarted(turn, id, status, result);
         return DONE;
       }
-      leaveLimitQueue(turn, id, status);
-      const { metadata, sinks, modifiedAtMs, resumed } = status;
-      const paused = { kind: "paused", metadata, sinks, modifiedAtMs, ...resumed } as const;
-      return killStarted(turn, { id, status: paused }, progress);
+      return killStarted(turn, { id, status: leaveQueueAsPaused(turn, id, status) }, progress);
     }
     case "invoked":
     case "suspended":

@@ -3,11 +3,19 @@ import type { AttemptFailure, InvocationId, InvokedStatus } from "#core/model/in
 import type { CommandOf } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
 import { sendPauseEvents } from "../event-rules.ts";
-import { releaseLimits } from "../flow-control/admission.ts";
+import {
+  hasRunBefore,
+  leaveLimitQueue,
+  type ResumedInboxedStatus,
+  releaseLimits,
+} from "../flow-control/admission.ts";
+import { refundsPauses } from "../flow-control/wait-rule.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
+
+const NOT_RUNNING: PartitionReply = { kind: "refused", reason: { kind: "not-running" } };
 
 /** Stops an invocation until an operator resumes it. It keeps its lock, but frees its slots. */
 export function applyPauseInvocation(turn: Turn, command: CommandOf<"pause-invocation">): void {
@@ -19,6 +27,7 @@ export function applyPauseInvocation(turn: Turn, command: CommandOf<"pause-invoc
  *
  *   invoked, `afterStep`                 -> (same)  paused when its attempt ends
  *   invoked, suspended                   -> paused  the running attempt is aborted
+ *   inboxed, has run before              -> paused  it leaves its limit's queue (format 8)
  *   paused                               -> (same)  already paused
  *   scheduled, inboxed, completed, free  -> (same)  refused
  */
@@ -43,13 +52,30 @@ function pause(
     }
     case "paused":
       return { kind: "done" };
+    case "inboxed": {
+      if (!hasRunBefore(status) || !refundsPauses(turn.state)) return NOT_RUNNING;
+      const paused = leaveQueueAsPaused(turn, id, status);
+      const draft = new JournalDraft(turn, { id, token: undefined }, paused);
+      pauseWithJournalEvent(turn, { status: paused, draft, cause: undefined });
+      return { kind: "accepted" };
+    }
     case "scheduled":
-    case "inboxed":
     case "completed":
-      return { kind: "refused", reason: { kind: "not-running" } };
+      return NOT_RUNNING;
     default:
       return assertNever(status);
   }
+}
+
+/** Takes a started invocation out of its limit's queue. The caller stores the returned status. */
+export function leaveQueueAsPaused(
+  turn: Turn,
+  id: InvocationId,
+  status: ResumedInboxedStatus,
+): StartedStatus {
+  leaveLimitQueue(turn, id, status);
+  const { metadata, sinks, modifiedAtMs, resumed } = status;
+  return { kind: "paused", metadata, sinks, modifiedAtMs, ...resumed };
 }
 
 function pauseAfterStep(turn: Turn, id: InvocationId, status: InvokedStatus): void {

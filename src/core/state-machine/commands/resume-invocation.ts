@@ -8,13 +8,16 @@ import {
 } from "#core/model/index";
 import type { CommandOf, OperatorStepResult, PinChange } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
-import { releaseLimits } from "../flow-control/admission.ts";
+import { hasRunBefore, releaseLimits } from "../flow-control/admission.ts";
+import { refundsPauses } from "../flow-control/wait-rule.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { resumeStartedInvocation } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import { retryNow } from "../retries.ts";
 import type { Turn } from "../turn.ts";
+
+const NOT_STARTED: PartitionReply = { kind: "refused", reason: { kind: "not-started" } };
 
 /** Hands a paused or suspended invocation back to the invoker, perhaps on another deployment. */
 export function applyResumeInvocation(turn: Turn, command: CommandOf<"resume-invocation">): void {
@@ -27,6 +30,7 @@ export function applyResumeInvocation(turn: Turn, command: CommandOf<"resume-inv
  *   paused, suspended   -> invoked  with a fresh retry budget
  *   invoked, pausing    -> (same)   the pause is withdrawn; it continues after the running step
  *   invoked             -> (same)   a pending retry starts immediately
+ *   inboxed, has run    -> (same)   it keeps its place, perhaps for another deployment (format 8)
  *   scheduled, inboxed  -> (same)   refused: it has not started
  *   completed, free     -> (same)   refused
  */
@@ -69,9 +73,16 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
       }
       retryNow(turn, id, status);
       return { kind: "done" };
+    case "inboxed": {
+      if (!hasRunBefore(status) || !refundsPauses(turn.state) || given) return NOT_STARTED;
+      const pin = pinAfterChange(status.resumed.pin, pinChange);
+      if ("refusal" in pin) return pin.refusal;
+      const resumed = { ...status.resumed, pin: pin.pin };
+      turn.state.invocations.put(id, { ...status, resumed, modifiedAtMs: turn.nowMs });
+      return { kind: "done" };
+    }
     case "scheduled":
-    case "inboxed":
-      return { kind: "refused", reason: { kind: "not-started" } };
+      return NOT_STARTED;
     case "completed":
       return { kind: "already-completed" };
     default:

@@ -24,7 +24,7 @@ export interface WaitsFeatureRule {
   readonly limitScopes?: LimitScopes | undefined;
   /** Turns on the format feature `isolated-failures`. */
   readonly isolatesFailures?: boolean | undefined;
-  /** Turns on the format feature `pause-refunds` for permits. */
+  /** Turns on the format feature `pause-refunds` for permits and queued calls. */
   readonly refundsPauses?: boolean | undefined;
 }
 

@@ -73,3 +73,33 @@ test.each([
 
   expect([await spent(), await world.leftRows()]).toEqual([ended, []]);
 });
+
+test.each([
+  [true, "paused"],
+  [undefined, "inboxed"],
+] as const)(
+  "with the feature %s, a pause leaves a woken call in a queue %s",
+  async (on, status) => {
+    const rules = [limitRule("m", { concurrency: 1 })];
+    const { world, resume } = await open();
+    await world.setRules(rules, { isolatesFailures: true, refundsPauses: on });
+    await world.call("a", { limit: "m" });
+    await world.attempt("a", PIN, suspend(9));
+    await world.call("b", { limit: "m" });
+    await world.call("unstarted", { limit: "m" });
+    await resume();
+
+    for (const name of ["a", "unstarted"])
+      await world.apply({ kind: "pause-invocation", ...OF_CALL, invocationId: local(name) });
+
+    const statuses = await Promise.all(
+      ["a", "unstarted"].map((it) => world.calls.status(local(it))),
+    );
+    expect(statuses).toEqual([status, "inboxed"]);
+    await resume();
+    await world.attempt("b", output(), END);
+    for (let left = 2; left > 0; left--)
+      await world.attempt(`${world.started.at(-1)}`, output(), END);
+    expect(await world.leftRows()).toEqual([]);
+  },
+);
