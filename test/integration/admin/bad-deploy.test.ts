@@ -116,7 +116,12 @@ test.each(["as printed", "by id"])(
     await deploy({ isBad: false });
     await send("block", "");
     await whenCounted("running handler:block", 1);
-    await whenCounted(`queued id:${id} deployment:${bad.id}`, 1);
+    await whenCounted(`queued id:${id} deployment:${bad.id} -waits:lock`, 1);
+    for (const verb of ["pause", "resume"]) {
+      const plan = { verb, show: `id:${id}`, dry_run: true };
+      const { json } = await exchange("POST", `${node.admin}/stet/operations`, plan);
+      expect(json).toMatchObject({ matching: 1, refusals: [] });
+    }
 
     if (how === "by id") await stet("invocations", "resume", id, "--deployment", "latest");
     else for (const verb of ["pause", "resume"]) await runPrinted(verb, bad.id);

@@ -14,6 +14,7 @@ from typing import Any, Literal
 import pytest
 import restate
 import stet
+from stet._draft_writer import DraftWriter
 from stet.testing import Server, StetError
 
 import shop
@@ -173,6 +174,29 @@ def test_operations_write_the_entries_of_the_typescript_library(stet_server: Ser
         "Sleep",
         "Run send the approval",
     ]
+
+
+def test_each_try_of_a_streamed_step_asks_for_a_later_draft(
+    stet_server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    starts: list[int] = []
+    begin = DraftWriter.begin
+
+    async def fail_once(writer: DraftWriter, path: str, headers: dict[str, str]) -> str:
+        starts.append(int(headers["stet-attempt-start"]))
+        if len(starts) == 1:
+            raise ConnectionError("the proxy has hung up")
+        return await begin(writer, path, headers)
+
+    async def script(ctx: stet.ObjectContext) -> None:
+        await ctx.stream("a").run("write", shop.ask_model, "a", max_attempts=2)
+
+    monkeypatch.setattr(DraftWriter, "begin", fail_once)
+    call = play(stet_server, script)
+    stet_server.advance(timedelta(minutes=1))
+
+    assert call.result() is None
+    assert starts[0] < starts[1]
 
 
 def test_steps_run_at_the_same_time(stet_server: Server) -> None:
