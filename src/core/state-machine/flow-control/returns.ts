@@ -328,7 +328,7 @@ export function returnTicketsOnServiceHold(
 }
 
 function halt(turn: Turn, id: InvocationId, selects: Return["selects"], refunds: boolean): void {
-  const { owesStart, awaited, used, reservations, permits } = claimsOf(turn.state, id);
+  const { owesStart, awaited, used, reservations, permits, tickets } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
   // The handler's output may have reported its usage after a new leader counted the attempt as lost
   // and closed its reservation. Keep that usage, and apply it to the next attempt.
@@ -345,7 +345,11 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"], refunds:
   };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
   const cleared = { wanted: [], reservations: [], awaited: undefined, used: unsettled };
-  const spent = reservations.filter((each) => hasStarted && !isIdle(each));
+  // A call that waits for its next attempt may still hold a permit that the last one has used.
+  const wasUsed = ({ number }: Reservation): boolean =>
+    refunds &&
+    tickets.some((it) => it.ticket.number === number && (it.state === "started" || it.mayBeUsed));
+  const spent = reservations.filter((each) => (hasStarted || wasUsed(each)) && !isIdle(each));
   const paid = withPayments(turn, permits, spent);
   changeClaims(turn, id, { ...cleared, permits: paid, leaseUntilMs: undefined, owesStart: true });
 }

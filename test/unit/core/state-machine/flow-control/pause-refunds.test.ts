@@ -103,3 +103,21 @@ test.each([
     expect(await world.leftRows()).toEqual([]);
   },
 );
+
+test("a step that has ended pays once, if its call is paused in a queue", async () => {
+  const { world, spent, resume } = await open();
+  const rules = [...RULES, limitRule("slot", { concurrency: 1 })];
+  await world.setRules(rules, { isolatesFailures: true, refundsPauses: true });
+  for (const name of ["a", "b"]) await world.call(name, { limit: "slot" });
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
+  await world.attempt("a", STARTED, run(2), runResult(2), suspend(9));
+  await resume();
+
+  await world.apply({ kind: "pause-invocation", ...OF_CALL, afterStep: true });
+  await resume();
+  await world.attempt("b", output(), END);
+  const release = { kind: "release", permit: `${local("a")}.1`, used: tokens(3) } as const;
+  await world.attempt("a", STARTED, permitCall(release, 3, false), output(), END);
+
+  expect([await spent(), await world.leftRows()]).toEqual([3, []]);
+});
