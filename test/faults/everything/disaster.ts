@@ -112,12 +112,15 @@ export class Disaster {
     const isWhole =
       ticks.length === 1 && first < this.#releasedMs - 10_000 && last > this.#releasedMs;
     ledger.check("schedules: missed times are caught up, each once", isWhole, () => `${ticks}`);
-    const { inherited } = (
-      await machines.json<{ backups: { inherited?: { count: number } } }>("cluster status")
-    ).backups;
+    // As the manual says, the cluster first watches for 30 s whether its source has stopped.
+    await until(async () => {
+      const { backups } = await machines.json<{ backups: { inherited?: { count: number } } }>(
+        "cluster status",
+      );
+      return !backups.inherited?.count && "the old backups are not inherited";
+    });
     const folders = await this.#campaign.backups();
-    const found = [folders.length, (inherited?.count ?? 0) > 0];
-    ledger.same("backups: a new folder, and the old one is inherited", found, [2, true]);
+    ledger.same("backups: a new folder, and the old one is inherited", folders.length, 2);
   }
 
   /** Returns a moment of the archive that has all of this. */
