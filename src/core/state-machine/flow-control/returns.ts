@@ -345,10 +345,11 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"], refunds:
   };
   giveBack(turn, id, { selects, ends: all, hasStarted, outcome: FAILED, settles });
   const cleared = { wanted: [], reservations: [], awaited: undefined, used: unsettled };
-  // A call that waits for its next attempt may still hold a permit that the last one has used.
+  // A call that waits for its next attempt may hold a permit that the last one has used. If that
+  // was a retry, its suspension has ended the ticket that paid.
+  const unused = tickets.filter(({ state, mayBeUsed }) => state !== "started" && !mayBeUsed);
   const wasUsed = ({ number }: Reservation): boolean =>
-    refunds &&
-    tickets.some((it) => it.ticket.number === number && (it.state === "started" || it.mayBeUsed));
+    refunds && unused.every(({ ticket }) => ticket.number !== number);
   const spent = reservations.filter((each) => (hasStarted || wasUsed(each)) && !isIdle(each));
   const paid = withPayments(turn, permits, spent);
   changeClaims(turn, id, { ...cleared, permits: paid, leaseUntilMs: undefined, owesStart: true });

@@ -1,6 +1,6 @@
 // Method: records are applied directly to the partition of the calls and to the coordinator.
 import { expect, test } from "vitest";
-import { daily, STARTED, stepPermit, tokens } from "#fixtures/limit-events";
+import { ASK, daily, failed, STARTED, stepPermit, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 import { END, local, output, PIN, run, runResult, suspend } from "#fixtures/partition-commands";
 
@@ -104,13 +104,17 @@ test.each([
   },
 );
 
-test("a step that has ended pays once, if its call is paused in a queue", async () => {
+test.each([
+  ["at its first try", [], 3],
+  ["at a retry", [failed(), ASK], 13],
+])("a step that has ended %s pays no more for a pause in a queue", async (_, between, total) => {
   const { world, spent, resume } = await open();
   const rules = [...RULES, limitRule("slot", { concurrency: 1 })];
   await world.setRules(rules, { isolatesFailures: true, refundsPauses: true });
   for (const name of ["a", "b"]) await world.call(name, { limit: "slot" });
   await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
-  await world.attempt("a", STARTED, run(2), runResult(2), suspend(9));
+  for (const event of [STARTED, run(2), ...between]) await world.attempt("a", event);
+  await world.attempt("a", STARTED, runResult(2), suspend(9));
   await resume();
 
   await world.apply({ kind: "pause-invocation", ...OF_CALL, afterStep: true });
@@ -119,5 +123,5 @@ test("a step that has ended pays once, if its call is paused in a queue", async 
   const release = { kind: "release", permit: `${local("a")}.1`, used: tokens(3) } as const;
   await world.attempt("a", STARTED, permitCall(release, 3, false), output(), END);
 
-  expect([await spent(), await world.leftRows()]).toEqual([3, []]);
+  expect([await spent(), await world.leftRows()]).toEqual([total, []]);
 });
