@@ -111,9 +111,10 @@ test.each([
   const { world, spent, resume } = await open();
   const rules = [...RULES, limitRule("slot", { concurrency: 1 })];
   await world.setRules(rules, { isolatesFailures: true, refundsPauses: true });
-  for (const name of ["a", "b"]) await world.call(name, { limit: "slot" });
+  await world.call("a", { limit: "slot" });
   await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
   for (const event of [STARTED, run(2), ...between]) await world.attempt("a", event);
+  await world.call("b", { limit: "slot" });
   await world.attempt("a", STARTED, runResult(2), suspend(9));
   await resume();
 
