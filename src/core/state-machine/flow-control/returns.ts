@@ -323,7 +323,9 @@ export function returnTicketsOnServiceHold(
     (isGranted(held) && held.purpose !== "kept");
   if (!tickets.some(selects)) return;
   if (neverStarted) returnUnusedTickets(turn, id, tickets.filter(isOfAttempt));
-  halt(turn, id, selects, false);
+  // An attempt that the hold cuts off may have begun a step that the journal lacks.
+  const mayRun = turn.state.invocations.get(id)?.kind === "invoked";
+  halt(turn, id, selects, !mayRun && refundsPauses(turn.state));
   changeClaims(turn, id, { isInterrupted: isInterrupted || !owesStart || undefined });
 }
 

@@ -126,3 +126,18 @@ test.each([
 
   expect([await spent(), await world.leftRows()]).toEqual([total, []]);
 });
+
+test.each([
+  ["has suspended", [suspend(9)], 0],
+  ["may run", [], 10],
+])("a paused cluster holds a call that %s before its step", async (_, last, left) => {
+  const { world, spent } = await open(true);
+  await world.call("a", {});
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 10));
+  await world.attempt("a", STARTED, ...last);
+
+  await world.setRules(RULES, { isolatesFailures: true, refundsPauses: true, released: ["Free"] });
+  await world.apply({ kind: "review-claims", reviewed: [], held: [local("a")], neverStarted: [] });
+
+  expect(await spent()).toBe(left);
+});
