@@ -106,6 +106,7 @@ test("is at work until it has suspended, though its handler says that it waits",
   const node = new FakeNode();
   const id = node.invoke(SERVICE);
   node.stream.head();
+  expect(node.invoker.atWork(false)).toHaveLength(1);
   node.stream.send(awaiting(17));
   expect(node.invoker.atWork(false)).toEqual([]);
 

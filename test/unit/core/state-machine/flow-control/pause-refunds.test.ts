@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { ASK, daily, failed, STARTED, stepPermit, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 import { END, local, output, PIN, run, runResult, suspend } from "#fixtures/partition-commands";
+import { stub } from "../../../stub.ts";
 
 const RULES = [limitRule("m", { budgets: daily(100) })];
 const ORDERED = { ...PIN, libraryOrder: "2" };
@@ -140,4 +141,24 @@ test.each([
   await world.apply({ kind: "review-claims", reviewed: [], held: [local("a")], neverStarted: [] });
 
   expect(await spent()).toBe(left);
+});
+
+test.each([
+  ["moves", true, undefined, "dp_other"],
+  ["stays in format 7", undefined, undefined, PIN.deploymentId],
+  ["takes no result", true, { index: 1, result: { kind: "void" } }, PIN.deploymentId],
+] as const)("a woken call in a queue %s", async (_, refundsPauses, given, deploymentId) => {
+  const { world, resume } = await open();
+  const rules = [limitRule("m", { concurrency: 1 })];
+  await world.setRules(rules, { isolatesFailures: true, refundsPauses });
+  for (const name of ["a", "b"]) await world.call(name, { limit: "m" });
+  await world.attempt("a", PIN, suspend(9));
+  await resume();
+
+  const versions = { minProtocolVersion: 5, maxProtocolVersion: 7 };
+  const pinChange = { kind: "move", deploymentId: "dp_other", lenient: false, ...versions };
+  await world.apply(stub({ kind: "resume-invocation", ...OF_CALL, pinChange, given }));
+
+  const status = await world.calls.invocation(local("a"));
+  expect(status).toMatchObject({ kind: "inboxed", resumed: { pin: { deploymentId } } });
 });
