@@ -79,6 +79,15 @@ test("HTTP/1.1 waits for a tunnel that takes longer than a connection may idle",
   expect(Buffer.from(body).toString()).toBe("answer");
 });
 
+test("a request may have run if its new tunnel breaks after it", async () => {
+  peer = await startHttp1((request) => request.socket.destroy(), { secure: true });
+  const { url } = await startProxy();
+
+  const failed = call("https://service.invalid:9080", url, "http1", "own");
+
+  await expect(failed).rejects.toMatchObject({ code: "CONNECTION_LOST", retrySafe: false });
+});
+
 test.each(["refuses", "is down"])("a request is unsent if its proxy %s", async (fault) => {
   peer = await startHttp1(() => {}, { secure: true });
   const { url, close } = await startProxy(503);
