@@ -152,10 +152,19 @@ export class AttemptsElsewhere {
       if (mayReturn && !hasNone) awaited.set(node, silentMs > 0 ? LONG_STEP_MS : 0);
       const isStale =
         !(hasNone && known.locks.length === 0) && nowMs - (known?.atMs ?? nowMs) > SILENT_MS_MAX;
-      if (!mayReturn || isStale) this.#answers.delete(node);
+      if (!mayReturn) this.#answers.delete(node);
+      else if (isStale) this.#keepOnlySteps(node);
     };
     await Promise.all([...nodes].map(ask));
     this.#awaited = awaited;
     return isSure;
+  }
+
+  /** An old answer holds up only the invocations whose steps would repeat. */
+  #keepOnlySteps(node: number): void {
+    const known = this.#answers.get(node);
+    const carried = known?.withSteps ?? [];
+    if (known === undefined || carried.length === 0) this.#answers.delete(node);
+    else this.#answers.set(node, { ...known, carried, locks: [] });
   }
 }

@@ -14,6 +14,8 @@ export interface BusyHandlers {
   readonly ids: readonly InvocationId[];
   /** The invocations whose attempts the node lets finish. */
   readonly carried: readonly InvocationId[];
+  /** Those of them that may have a step which the log lacks. Nodes before 0.7.0 name none. */
+  readonly withSteps?: readonly InvocationId[] | undefined;
   /** The deployment of each carried attempt. Nodes before version 0.7.0 name none. */
   readonly deployments?: Readonly<Record<InvocationId, DeploymentId | undefined>> | undefined;
   /** The keys that the handlers of both kinds have locked. */
@@ -24,7 +26,7 @@ export interface BusyHandlers {
 
 interface Replica {
   readonly isLeader: boolean;
-  readonly carried: { ids(): InvocationId[] };
+  readonly carried: { ids(): InvocationId[]; idsWithSteps(): InvocationId[] };
 }
 
 /** Registers the service, and returns the function that asks a node, which may be this one. */
@@ -42,7 +44,9 @@ export function serveBusyHandlers(
     const deployments = Object.fromEntries(
       carried.map((id) => [id, invoker.status(id)?.lastAttemptDeploymentId]),
     );
-    return encodeJson({ ids, carried, deployments, locks, isLeading } satisfies BusyHandlers);
+    const withSteps = replicaOf(partitionId)?.carried.idsWithSteps();
+    const answer: BusyHandlers = { ids, carried, withSteps, deployments, locks, isLeading };
+    return encodeJson(answer);
   });
   return async (node, partitionId) =>
     node === nodeId
@@ -62,8 +66,8 @@ async function queryBusyHandlers(
     const answer = await calls.call(target, request, { timeoutMs: ANSWER_MS_MAX });
     // Nodes before version 0.6.0 send only `ids`, and carry nothing.
     const said = decodeJson(answer) as BusyHandlers;
-    const { ids, carried = [], deployments, locks = [], isLeading = false } = said;
-    return { ids, carried, deployments, locks, isLeading };
+    const { ids, carried = [], withSteps, deployments, locks = [], isLeading = false } = said;
+    return { ids, carried, withSteps, deployments, locks, isLeading };
   } catch (error) {
     // A node that is still starting has no attempts.
     const isStarting = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";

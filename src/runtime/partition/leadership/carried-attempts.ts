@@ -1,6 +1,8 @@
 import { sleep } from "#async/sleep";
 import { hasCode } from "#core/errors/index";
 import {
+  type AttemptEvent,
+  COMMAND_TYPES,
   type InvocationId,
   type InvokedStatus,
   isNotificationType,
@@ -24,6 +26,9 @@ const FORWARD_MS_MAX = 3_600_000;
 const RETRY_MS = { refused: 100, unavailable: 1_000 } as const;
 
 type StoredState = Pick<PartitionStore, "readStored">;
+
+const isOfStep = (event: AttemptEvent): boolean =>
+  event.kind === "run-completion" || (event.kind === "command" && event.type === COMMAND_TYPES.run);
 
 /**
  * Lets the attempts of a replica finish after it has stopped leading, so that no step runs twice.
@@ -53,6 +58,15 @@ export class CarriedAttempts {
   /** Returns the invocations whose attempts are open, or have reports on their way. */
   ids(): InvocationId[] {
     return [...new Set([...this.#openIds(), ...this.#reports.keys()])];
+  }
+
+  /** Returns those of `ids` that may run a step, or whose reports have one. */
+  idsWithSteps(): InvocationId[] {
+    const reported = [...this.#reports.values()]
+      .flat()
+      .filter(({ events }) => events.some(isOfStep))
+      .map(({ invocationId }) => invocationId);
+    return [...new Set([...this.#openIds(), ...reported])];
   }
 
   get hasReports(): boolean {

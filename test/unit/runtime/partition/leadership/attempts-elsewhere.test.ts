@@ -63,7 +63,7 @@ test("a node that stops answering about its attempts gets a minute from then", a
   expect(await watch({ answerAt, silentMsAt: () => 0 })).toMatchObject({ seconds: 150 });
 });
 
-const ID = idIn(0, "carried");
+const [ID, OTHER] = [idIn(0, "carried"), idIn(0, "other")];
 
 interface Peer {
   readonly answer?: object;
@@ -159,9 +159,14 @@ test.each([
     { attempts: new Map([[ID, undefined]]), locks: [] },
     { attempts: new Map(), locks: [] },
   ],
+  [
+    { carried: [ID, OTHER], withSteps: [ID], locks: ["key"] },
+    { attempts: new Map([ID, OTHER].map((id) => [id, undefined])), locks: ["key"] },
+    { attempts: new Map([[ID, undefined]]), locks: [] },
+  ],
   [{ locks: ["key"] }, { attempts: new Map(), locks: ["key"] }, "none"],
 ])(
-  "the last answer of a living node counts for ten seconds (%#)",
+  "the last answer of a living node counts for ten seconds, except for its steps (%#)",
   async (answer, before, after) => {
     const { peers, pass, told } = ask({ answer });
 
@@ -173,6 +178,27 @@ test.each([
     expect(told()).toEqual(after);
   },
 );
+
+test("a node whose old answer names no steps is still awaited for those in the log", async () => {
+  const { elsewhere, peers, pass } = ask({ answer: CARRYING });
+
+  peers[0] = {};
+  await pass(11_000);
+
+  expect([elsewhere.has(ID), elsewhere.isAwaited(ID)]).toEqual([false, true]);
+});
+
+test("the steps of an old answer end when its node has been silent for ten seconds", async () => {
+  const { elsewhere, peers, pass } = ask({ answer: { ...CARRYING, withSteps: [ID] } });
+  peers[0] = { silentMs: 9_999 };
+  await pass(11_000);
+  expect(elsewhere.has(ID)).toBe(true);
+
+  peers[0] = { silentMs: 10_000 };
+  await pass(250);
+
+  expect(elsewhere.has(ID)).toBe(false);
+});
 
 test("a node that had no attempts is not awaited when it stops answering", async () => {
   const { elsewhere, peers, pass } = ask({ answer: {} }, { answer: CARRYING });

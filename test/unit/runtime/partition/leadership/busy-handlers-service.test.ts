@@ -4,10 +4,11 @@ import { serveBusyHandlers } from "#runtime/partition/leadership/busy-handlers";
 import { stub } from "../../../stub.ts";
 
 const NONE = { ids: [], carried: [], locks: [], isLeading: false };
+const CARRYING = { carried: ["c"], withSteps: ["c"], deployments: { c: "dp" } };
 
 test.each([
   [1, { ...NONE, carried: ["c"] }],
-  [2, { ids: ["b"], carried: ["c"], deployments: { c: "dp" }, locks: ["l"], isLeading: true }],
+  [2, { ...CARRYING, ids: ["b"], locks: ["l"], isLeading: true }],
 ])("node 1 learns from node %i what it does not know itself", async (node, answer) => {
   const register = vi.fn();
   const call = (_: object, payload: Uint8Array) => register.mock.lastCall?.[1](payload);
@@ -19,7 +20,7 @@ test.each([
   const ask = serveBusyHandlers(
     { nodeId: 1, calls: stub({ register, call }) },
     stub(invoker),
-    () => ({ isLeader: true, carried: stub({ ids: () => ["c"] }) }),
+    () => ({ isLeader: true, carried: stub({ ids: () => ["c"], idsWithSteps: () => ["c"] }) }),
   );
 
   expect(await ask(node, 0)).toEqual(answer);

@@ -74,6 +74,19 @@ test("the reports of attempts travel in order, and are listed until they are app
   expect(invoker.cutOff).not.toHaveBeenCalled();
 });
 
+test.each([
+  [{ kind: "command", type: COMMAND_TYPES.run }, [A, B]],
+  [{ kind: "run-completion", result: { kind: "void" } }, [A, B]],
+  [{ kind: "command", type: COMMAND_TYPES.sleep }, [A]],
+])("an open attempt may have a step, and an ended one only by its reports (%#)", (event, ids) => {
+  const { carried } = follow();
+  const events = [output(), { ...output(), ...event }];
+
+  carried.begin([reportOf(1, B), reportOf(2, B, events)], 10);
+
+  expect(carried.idsWithSteps()).toEqual(ids);
+});
+
 test("an attempt whose report comes too late is cut off, and sends no more", async () => {
   const { carried, invoker, forward, pass, sent } = follow();
   forward.mockResolvedValue({ kind: "not-found" });
