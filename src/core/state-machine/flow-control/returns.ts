@@ -325,8 +325,18 @@ export function returnTicketsOnServiceHold(
   if (neverStarted) returnUnusedTickets(turn, id, tickets.filter(isOfAttempt));
   // An attempt that the hold cuts off may have begun a step that the journal lacks.
   const mayRun = turn.state.invocations.get(id)?.kind === "invoked";
-  halt(turn, id, selects, !mayRun && refundsPauses(turn.state));
-  changeClaims(turn, id, { isInterrupted: isInterrupted || !owesStart || undefined });
+  const refunds = !mayRun && refundsPauses(turn.state);
+  // A call that gets all its reservations back has no claim to pass a spent budget.
+  const { permits, reservations } = claimsOf(turn.state, id);
+  const isRefunded =
+    refunds && reservations.length > 0 && reservations.every((it) => isOfUnusedPermit(it, permits));
+  halt(turn, id, selects, refunds);
+  const hasPaid = !owesStart && !isRefunded;
+  changeClaims(turn, id, { isInterrupted: isInterrupted || hasPaid || undefined });
+}
+
+function isOfUnusedPermit({ permit }: Reservation, permits: readonly Permit[]): boolean {
+  return permits.some(({ name, isUnused }) => name === permit && isUnused);
 }
 
 function halt(turn: Turn, id: InvocationId, selects: Return["selects"], refunds: boolean): void {
@@ -337,8 +347,7 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"], refunds:
   const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
   const unsettled = isSettled || !hasWaitsFeature(turn.state) ? [] : used;
   // The resume pays for each permit again, so one whose step has not begun is refunded.
-  const isIdle = ({ permit }: Reservation): boolean =>
-    refunds && permits.some(({ name, isUnused }) => name === permit && isUnused);
+  const isIdle = (each: Reservation): boolean => refunds && isOfUnusedPermit(each, permits);
   // Report the actual usage now: the handler may have finished, and the invocation then ends
   // without another attempt.
   const settles: Return["settles"] = {

@@ -162,3 +162,20 @@ test.each([
   const status = await world.calls.invocation(local("a"));
   expect(status).toMatchObject({ kind: "inboxed", resumed: { pin: { deploymentId } } });
 });
+
+test("a held call whose refund another call has spent waits for the budget", async () => {
+  const { world, spent, resume } = await open(true);
+  const on = { isolatesFailures: true, refundsPauses: true };
+  await world.call("a", {});
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 100));
+  await world.attempt("a", STARTED, suspend(9));
+  await world.setRules(RULES, { ...on, released: ["Free"] });
+  await world.apply({ kind: "review-claims", reviewed: [], held: [local("a")], neverStarted: [] });
+  await world.setRules(RULES, on);
+  await world.call("b", {});
+  await world.attempt("b", ORDERED, stepPermit(1, "m", 100));
+
+  await resume();
+
+  expect([await spent(), await world.calls.status(local("a"))]).toEqual([100, "inboxed"]);
+});
