@@ -164,7 +164,9 @@ export class AttemptsElsewhere {
   #keepOnlySteps(node: number): void {
     const known = this.#answers.get(node);
     const carried = known?.withSteps ?? [];
-    if (known === undefined || carried.length === 0) this.#answers.delete(node);
-    else this.#answers.set(node, { ...known, carried, locks: [] });
+    const kept = new Set(carried);
+    const locks = known?.locks.filter(([, holder]) => kept.has(holder)) ?? [];
+    if (known === undefined || kept.size === 0) this.#answers.delete(node);
+    else this.#answers.set(node, { ...known, carried, locks });
   }
 }

@@ -64,6 +64,7 @@ test("a node that stops answering about its attempts gets a minute from then", a
 });
 
 const [ID, OTHER] = [idIn(0, "carried"), idIn(0, "other")];
+const LOCKS = [ID, OTHER].map((id) => [`key of ${id}`, id]);
 
 interface Peer {
   readonly answer?: object;
@@ -160,9 +161,9 @@ test.each([
     { attempts: new Map(), locks: [] },
   ],
   [
-    { carried: [ID, OTHER], withSteps: [ID], locks: ["key"] },
-    { attempts: new Map([ID, OTHER].map((id) => [id, undefined])), locks: ["key"] },
-    { attempts: new Map([[ID, undefined]]), locks: [] },
+    { carried: [ID, OTHER], withSteps: [ID], locks: LOCKS },
+    { attempts: new Map([ID, OTHER].map((id) => [id, undefined])), locks: LOCKS },
+    { attempts: new Map([[ID, undefined]]), locks: LOCKS.slice(0, 1) },
   ],
   [{ locks: ["key"] }, { attempts: new Map(), locks: ["key"] }, "none"],
 ])(
