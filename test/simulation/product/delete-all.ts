@@ -22,6 +22,8 @@ export async function deleteAll(run: Run): Promise<void> {
   await run.settle(clearObjects(run));
   await run.settle(deleteDeployments(run));
   run.world.leap(AGE_MS);
+  // A node keeps its own course until it has seen the leap on the other machines.
+  await run.settle(run.pause(CLEANUP_MS / 4));
   // A command also makes the audit log drop its old entries, which otherwise takes up to an hour.
   const patterns = Array.from(run.rules.keys(), (pattern) => ({ pattern }));
   await run.settle(run.administer("POST /stet/rules/bulk-delete", patterns));
