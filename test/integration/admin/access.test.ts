@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { ALL_ROUTES, type QueryRunner } from "#api/admin/index";
 import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { NEWEST_FORMAT } from "#core/records/formats";
@@ -11,10 +11,11 @@ const urlOf = ({ port }: AdminHarness): string => `http://127.0.0.1:${port}`;
 
 let admin: AdminHarness;
 const secrets = new Map<string, string>();
+const spreadMetadata = vi.fn(async () => undefined);
 
 beforeAll(async () => {
   let format = NEWEST_FORMAT;
-  admin = await startAdmin({ format: () => format });
+  admin = await startAdmin({ format: () => format, spreadMetadata });
   await create({ name: "admin", roles: ["admin"] });
   for (const role of ROLE_NAMES) await create({ name: `the-${role}`, roles: [role] });
   await create({ name: "expired", roles: ["admin"], expires_in: "1s" });
@@ -232,4 +233,14 @@ test("during an upgrade, no token gets the role end-user", async () => {
   const answer = await ask("POST", TOKENS, "admin", { name: "kiosk", roles: ["end-user"] });
 
   expect(await answer.text()).toContain("finish-upgrade");
+});
+
+test("a change of tokens waits for the other nodes, and a look at them does not", async () => {
+  spreadMetadata.mockClear();
+
+  const { status } = await ask("GET", TOKENS, "admin");
+  expect([status, spreadMetadata.mock.calls.length]).toEqual([200, 0]);
+  await create({ name: "spread", roles: ["admin"] });
+
+  expect(spreadMetadata).toHaveBeenCalledOnce();
 });

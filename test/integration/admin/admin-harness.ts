@@ -204,6 +204,7 @@ export async function startAdmin(
     readonly discoverError?: () => Error | undefined;
     readonly concurrentRequestsMax?: number;
     readonly audit?: AuditRecorder;
+    readonly spreadMetadata?: () => Promise<void>;
     readonly openOidc?: (documents: DocumentStore, clock: Clock) => Promise<Oidc>;
     /** What deployments answer when they are to convert a value; 404 if missing. */
     readonly converted?: DiscoverResponse;
@@ -276,6 +277,7 @@ export async function startAdmin(
     caches: new DecryptedContentCaches(),
     changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),
     ...(options.audit && { audit: options.audit }),
+    ...(options.spreadMetadata && { spreadMetadata: options.spreadMetadata }),
     auditStore: { segments: async () => [], lines: async function* () {} },
     rules,
     limitUsage: {

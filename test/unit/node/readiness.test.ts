@@ -130,6 +130,17 @@ test.each([
   expect(obstacleAfter("12345", 0)).toBe(BEHIND);
 });
 
+test("the leader that a stopped replica remembers is no reason to wait", async () => {
+  const call = async () => encodeJson({ replicas: [] });
+  const catchUp = async () => ({ partitionIds: [4, 5], replacedNodeIds: [] });
+  const group = { group: 5, leaderId: 2, isStopped: true, confState: { voters: [1] } };
+  const more = { catchUp, calls: { register() {}, call }, groups: () => [group] };
+
+  const obstacleAfter = await start("", ["123"], {}, more, 60_000);
+
+  expect(obstacleAfter("12345", 0)).toBeUndefined();
+});
+
 test.each([
   [[4, 5], "machine", undefined],
   [[4, 5], "node", BEHIND],

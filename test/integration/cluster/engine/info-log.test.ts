@@ -32,3 +32,16 @@ test("a store empties its large text log, and keeps that of one earlier start", 
   expect(log.length).toBeLessThan(300_000);
   expect(log.includes("flush")).toBe(true);
 });
+
+test("a closed store leaves no timer", async () => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  const folder = mkdtempSync(join(tmpdir(), "stet-info-log-"));
+  onTestFinished(() => {
+    vi.useRealTimers();
+    rmSync(folder, { recursive: true });
+  });
+
+  await (await openRocksDbEngine(folder)).close();
+
+  expect(vi.getTimerCount()).toBe(0);
+});

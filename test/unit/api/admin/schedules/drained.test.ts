@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
-import { drainedUpToMs } from "#api/admin/schedules/drained";
+import { continuationMsOf, drainedUpToMs } from "#api/admin/schedules/drained";
 import type { ScheduleStatus } from "#core/model/index";
+import { stub } from "../../../stub.ts";
 
 const definition = { endMs: 10, call: { headers: [["x-drained-for-deploy", "true"]] } };
 const DRAINED = { definition, next: undefined, running: [], waiting: [], results: [] };
@@ -15,4 +16,15 @@ test.for<[string, object, number | undefined]>([
   ["no known time while it is due", { next: late }, undefined],
 ])("a drained schedule has got to %s", ([, change, expected]) => {
   expect(drainedUpToMs({ ...DRAINED, ...change } as unknown as ScheduleStatus)).toBe(expected);
+});
+
+test.for<[string, object, string, number | undefined]>([
+  ["is drained continues at its end", {}, "0 * * * *", 10],
+  ["is drained and gets other times continues at the drain", {}, "5 * * * *", 15],
+  ["is not drained and gets other times starts now", { next: late }, "5 * * * *", undefined],
+])("a schedule that %s", ([, change, cron, expected]) => {
+  const hourly = { ...definition, timing: { cron: "0 * * * *" } };
+  const stored = { ...DRAINED, definition: hourly, modifiedAtMs: 15, ...change };
+
+  expect(continuationMsOf(stub({ declared: { timing: { cron } }, stored }), [])).toBe(expected);
 });
