@@ -164,9 +164,9 @@ class Scene {
     const counts = await run.settle(this.#readCounts());
     for (const tenant of new Set(provider.requests.map(({ question }) => question.tenant))) {
       const [count = 0, billed] = [counts.get(tenant), provider.billed(tenant)];
-      const known = run.isDisturbed
-        ? (calm.counts.get(tenant) ?? 0) + provider.billed(tenant, calm.sinceMs)
-        : billed;
+      const since =
+        provider.billed(tenant, calm.sinceMs) + provider.reportedLate(tenant, calm.sinceMs);
+      const known = run.isDisturbed ? (calm.counts.get(tenant) ?? 0) + since : billed;
       const most = known + COST * excused.filter((it) => it.tenant === tenant).length;
       run.log(`${tenant} is charged ${count} tokens, and billed ${billed}`);
       if (count < billed || count > most) {

@@ -61,6 +61,7 @@ class Asking {
   async answer(): Promise<{ tokens: number }> {
     if (this.#style === "limited") {
       await this.#step("handler");
+      providerOf(this.#run).reportedAtMs.set(this.#question.name, this.#run.world.nowMs);
       return { tokens: USED };
     }
     for (let isRepeat = false; ; isRepeat = true) {

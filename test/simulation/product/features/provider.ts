@@ -46,6 +46,8 @@ class Provider {
   readonly requests: ProviderRequest[] = [];
   /** An operator has bought credit, and has deployed the old code again. */
   isMended = false;
+  /** The time at which each question's handler has last returned its usage. */
+  readonly reportedAtMs = new Map<string, number>();
   readonly #run: Run;
 
   constructor(run: Run) {
@@ -75,6 +77,15 @@ class Provider {
       .filter(({ question, atMs }) => question.tenant === tenant && atMs >= sinceMs)
       .filter(({ cluster = present }) => cluster === present)
       .reduce((sum, { billed }) => sum + billed, 0);
+  }
+
+  /** Sums the answers that a tenant got before that time, and has reported only after it. */
+  reportedLate(tenant: string, atMs: number): number {
+    const late = [...this.reportedAtMs].filter(([name, reportedMs]) => {
+      const last = this.requests.findLast(({ question }) => question.name === name);
+      return last?.question.tenant === tenant && last.atMs < atMs && reportedMs >= atMs;
+    });
+    return late.length * USED;
   }
 
   #drawWeather(question: Question): (typeof WEATHER)[number] {
