@@ -260,6 +260,7 @@ test("the index reads a partition of another node that is larger than may wait",
     tables: () => ({ storedInvocations: () => rows, firstEntries: () => [] }),
   } as never);
   vi.spyOn(feed, "catchUp").mockResolvedValue(true);
+  const portions = vi.spyOn(feed, "sendNextRows");
   const warn = vi.fn();
   const link = new SqlIndexLink({ feed, logger: { warn } as never, post: (m) => index.accept(m) });
   const index: SqlIndex = new SqlIndex({
@@ -278,4 +279,6 @@ test("the index reads a partition of another node that is larger than may wait",
 
   expect(warn).not.toHaveBeenCalled();
   expect(await connection.read(`SELECT count(*) FROM ${SQL_INDEX_TABLE}`)).toEqual([[18_000n]]);
+  // The rows have about 72 MB, and a portion has at least 8 MiB.
+  expect(portions.mock.calls.length).toBeOneOf([7, 8, 9]);
 });
