@@ -65,7 +65,7 @@ export function changeInvocationsCommands(): Command[] {
       .option("--per-second <count>", `how fast more than ${FEW_MAX} are changed`, "1000");
     if (verb.alias !== undefined) command.alias(verb.alias);
     if (verb === CANCEL_ACTION)
-      command.option("--kill", "end them immediately, without notifying their handlers");
+      command.option("--kill", "end them with their calls and sends, without cleanup");
     if (verb.name === "restart-as-new")
       command.option("--deployment <id>", "run on this deployment; also latest, or keep");
     if (verb.name === "resume") {

@@ -31,7 +31,7 @@ export const CANCEL_ACTION: InvocationAction = {
 };
 export const KILL_ACTION: InvocationAction = {
   name: "kill",
-  description: "end invocations immediately, without notifying their handlers",
+  description: "end invocations with their calls and sends, without cleanup",
   ...UNFINISHED,
   done: "Killed",
   otherwise: "Only unfinished invocations can be killed; `stet invocations purge` deletes results",

@@ -65,6 +65,9 @@ async def ask(ctx: stet.ObjectSharedContext, text: str) -> None:
     question = Question(str(ctx.uuid()), text)
     await events_of(ctx).append(question)
     ctx.object_send(answer, ctx.key(), question)
+    # `tidy` ends a stopped or killed turn. It is sent here, since a kill also ends what `answer`
+    # has sent.
+    ctx.object_send(tidy, ctx.key(), None)
 
 
 @chat.handler(kind="shared")
@@ -77,9 +80,7 @@ async def stop(ctx: stet.ObjectSharedContext, id: str) -> None:
 
 @chat.handler(ingress_private=True)
 async def answer(ctx: stet.ObjectContext, question: Question) -> None:
-    # `tidy` runs after this handler, even if that is stopped or killed. If this question was
-    # queued before the last turn's `tidy`, it ends that turn itself.
-    ctx.object_send(tidy, ctx.key(), None)
+    # If this question was queued before the last turn's `tidy`, it ends that turn itself.
     await end_turn(ctx, "stopped")
 
     events = events_of(ctx)

@@ -38,6 +38,13 @@ def until(tenant: Client, kind: type[T], count: int = 1) -> tuple[T, str]:
     raise AssertionError(f"No {kind.__name__} has come")
 
 
+def kill_answer(acme: Client) -> None:
+    """Does what `stet invocations kill` does."""
+    with httpx2.Client(base_url=acme.admin, trust_env=False) as admin:
+        turn = admin.get(f"/stet/objects/Chat/{KEY}/state/turn?scope=acme").json()
+        admin.patch(f"/invocations/{turn['invocation']}/kill").raise_for_status()
+
+
 def test_answers_charges_and_lists_for_its_tenant_alone(stet_server: Server, acme: Client) -> None:
     acme.call(ask, "Repeat that", key=KEY)
 
@@ -58,15 +65,21 @@ def test_the_model_sees_the_text_that_the_page_has_kept(acme: Client, way: str) 
     if way == "stop":
         acme.call(stop, until(acme, Start)[0].id, key=KEY)
     else:
-        # This is what `stet invocations kill` does.
-        with httpx2.Client(base_url=acme.admin, trust_env=False) as admin:
-            turn = admin.get(f"/stet/objects/Chat/{KEY}/state/turn?scope=acme").json()
-            admin.patch(f"/invocations/{turn['invocation']}/kill").raise_for_status()
+        kill_answer(acme)
 
     assert until(acme, End)[0].outcome == "stopped"
     _, text = until(acme, End, 2)
     assert text.startswith("I said: A parcel")
     assert "The end" not in text
+
+
+def test_a_killed_answer_ends_on_the_page_without_a_further_question(acme: Client) -> None:
+    acme.call(ask, "Tell me a story", key=KEY)
+    until(acme, Text, 2)
+
+    kill_answer(acme)
+
+    assert until(acme, End)[0].outcome == "stopped"
 
 
 def test_a_conversation_goes_on_after_its_stream_was_deleted_during_an_answer(acme: Client) -> None:

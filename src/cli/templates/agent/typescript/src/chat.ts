@@ -58,7 +58,11 @@ export const chat = stet.object({
       }
       const id = context.rand.uuidv4();
       await eventsOf(context).append({ type: "question", id, text });
-      context.objectSendClient(chat, context.key).answer({ id, text });
+      const self = context.objectSendClient(chat, context.key);
+      self.answer({ id, text });
+      // `tidy` ends a stopped or killed turn. It is sent here, since a kill also ends what `answer`
+      // has sent.
+      self.tidy();
     }),
 
     /** Stops this turn, if it is still being answered. */
@@ -68,10 +72,7 @@ export const chat = stet.object({
     }),
 
     answer: stet.handler(PRIVATE, async (context, { id, text }: Question): Promise<void> => {
-      const self = context.objectSendClient(chat, context.key);
-      // `tidy` runs after this handler, even if that is stopped or killed. If this question was
-      // queued before the last turn's `tidy`, it ends that turn itself.
-      self.tidy();
+      // If this question was queued before the last turn's `tidy`, it ends that turn itself.
       await endTurn(context, { outcome: "stopped" });
 
       const events = eventsOf(context);

@@ -64,6 +64,16 @@ for (const way of ["stop", "kill"]) {
   });
 }
 
+test("a killed answer ends on the page, without a further question", async () => {
+  const { call, until } = open("killed");
+  await call.ask("Tell me a story");
+  await until("text", 2);
+
+  await killAnswer("killed");
+
+  assert.equal((await until("end")).event.outcome, "stopped");
+});
+
 /** Does what `stet invocations kill` does. */
 async function killAnswer(tenant: string): Promise<void> {
   const turn = await fetch(`${server.admin}/stet/objects/Chat/first/state/turn?scope=${tenant}`);
