@@ -326,10 +326,9 @@ export function returnTicketsOnServiceHold(
   // An attempt that the hold cuts off may have begun a step that the journal lacks.
   const mayRun = turn.state.invocations.get(id)?.kind === "invoked";
   const refunds = !mayRun && refundsPauses(turn.state);
-  // A call that gets all its reservations back has no claim to pass a spent budget.
+  // A call that gets a refund may not pass a spent budget, since others may have used the refund.
   const { permits, reservations } = claimsOf(turn.state, id);
-  const isRefunded =
-    refunds && reservations.length > 0 && reservations.every((it) => isOfUnusedPermit(it, permits));
+  const isRefunded = refunds && reservations.some((it) => isOfUnusedPermit(it, permits));
   halt(turn, id, selects, refunds);
   const hasPaid = !owesStart && !isRefunded;
   changeClaims(turn, id, { isInterrupted: isInterrupted || hasPaid || undefined });

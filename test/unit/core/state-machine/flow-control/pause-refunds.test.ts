@@ -163,15 +163,21 @@ test.each([
   expect(status).toMatchObject({ kind: "inboxed", resumed: { pin: { deploymentId } } });
 });
 
-test("a held call whose refund another call has spent waits for the budget", async () => {
+test.each([
+  ["no limit", {}],
+  ["a limit", { limit: "slot" }],
+  ["a cost", { limit: "slot", cost: tokens(1) }],
+])("a held call with %s, whose refund another has spent, waits for the budget", async (_, flow) => {
   const { world, spent, resume } = await open(true);
+  const rules = [...RULES, limitRule("slot", { concurrency: 5 })];
   const on = { isolatesFailures: true, refundsPauses: true };
-  await world.call("a", {});
+  await world.setRules(rules, on);
+  await world.call("a", flow);
   await world.attempt("a", ORDERED, stepPermit(1, "m", 100));
   await world.attempt("a", STARTED, suspend(9));
-  await world.setRules(RULES, { ...on, released: ["Free"] });
+  await world.setRules(rules, { ...on, released: ["Free"] });
   await world.apply({ kind: "review-claims", reviewed: [], held: [local("a")], neverStarted: [] });
-  await world.setRules(RULES, on);
+  await world.setRules(rules, on);
   await world.call("b", {});
   await world.attempt("b", ORDERED, stepPermit(1, "m", 100));
 
