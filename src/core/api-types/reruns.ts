@@ -8,6 +8,11 @@ export const OLD_RESULT_NOTICE =
   "If the caller sent an idempotency key, it keeps giving the old result. For a failed call, " +
   '"stet invocations rerun ID --keep-key" gives the key the new one instead';
 
+/** The sentence that goes with the rerun of a killed call. */
+export const KILLED_SENDS_NOTICE =
+  "An operator's kill also ends unfinished sends, even delayed ones. A rerun does not repeat " +
+  "those among its kept steps, and one with a key that had started stays killed";
+
 export interface EndedCall {
   readonly isOfWorkflow: boolean;
   readonly hasIdempotencyKey: boolean;

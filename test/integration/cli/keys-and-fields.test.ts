@@ -235,6 +235,14 @@ describe("a workflow that was killed while it waited for an approval", () => {
     expect(checked).toMatchObject({ exitCode: 0 });
   });
 
+  test("is told what its kill has done to its sends", async () => {
+    const { id } = await killed("warned");
+
+    const { noted } = await stet(`invocations rerun ${id} --quiet`);
+
+    expect(noted).toContain("kill also ends unfinished sends");
+  });
+
   test("keeps no step that contains the old awakeable's id", async () => {
     const { id } = await killed("kept");
 
@@ -257,6 +265,7 @@ describe("an idempotency key", () => {
     const { noted } = await stet(`invocations ${verb} ${id} --quiet`);
 
     expect(noted).toContain("keeps giving the old result");
+    expect(noted).not.toContain("kill");
     expect((await invoice(verb)).status).toBe(500);
   });
 

@@ -1,7 +1,8 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { findKeptKeyProblem, OLD_RESULT_NOTICE } from "#core/api-types/reruns";
+import { findKeptKeyProblem, KILLED_SENDS_NOTICE, OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { RerunBody, RerunReply } from "#core/api-types/views";
+import { KILLED } from "#core/model/index";
 import { mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readInputArgument } from "../calls/given-payloads.ts";
@@ -11,6 +12,8 @@ import { appendScopeToName, type ScopeOptions, withScopeOptions } from "../scope
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
 import { warnIfRestarted } from "./earlier-restarts.ts";
 import type { InvocationRow } from "./invocation-row.ts";
+
+const KILLED_TEXT = `[${KILLED.code}] ${KILLED.message}`;
 
 interface RerunOptions {
   readonly input?: string;
@@ -51,6 +54,8 @@ export function rerunCommand(): Command {
     const keepsKey = run.options.keepKey === true || row.target_service_ty === "workflow";
     if (keepsKey) requireReplaceable(row);
     else if (row.idempotency_key !== undefined) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
+    if (row.completion_failure === KILLED_TEXT)
+      run.terminal.note(`Warning: ${KILLED_SENDS_NOTICE}`);
     await warnIfRestarted(run, id);
     if (keepsKey)
       run.show("If the failed run has an onFailure that has not ended, it still follows.");

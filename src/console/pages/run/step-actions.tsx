@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { readJsonText, reformatJson } from "#base/json-text";
-import { OLD_RESULT_NOTICE } from "#core/api-types/reruns";
+import { KILLED_SENDS_NOTICE, OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { InvocationView, RerunBody } from "#core/api-types/views";
 import { completeInvocationWait, rerunInvocation } from "../../api/calls.ts";
 import { AdminApiError } from "../../api/client.ts";
@@ -123,6 +123,7 @@ export function RerunForm({ run, step, steps, others }: FormProps) {
           {run.service_type === "workflow"
             ? " The new run replaces this one."
             : run.idempotency_key !== null && ` ${OLD_RESULT_NOTICE}.`}
+          {run.state === "killed" && ` ${KILLED_SENDS_NOTICE}.`}
           {input === null && " The input stays the same: it is too long to edit here, or no JSON."}
         </p>
         {input !== null && (
@@ -157,6 +158,7 @@ function OtherResult({ run, step, steps, others }: FormProps) {
         others={others}
       >
         {repeated(steps, step.index + 1)}
+        {run.state === "killed" && ` ${KILLED_SENDS_NOTICE}.`}
       </ManualResultForm>
       {objection}
     </>
