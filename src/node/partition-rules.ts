@@ -78,6 +78,7 @@ export function buildWaitsFeatureRule(
     limitScopes: limitScopesOf(schema),
     isolatesFailures: formatAllows(format, "isolated-failures") || undefined,
     refundsPauses: formatAllows(format, "pause-refunds") || undefined,
+    sparesSends: formatAllows(format, "spared-sends") || undefined,
   };
 }
 

@@ -247,6 +247,7 @@ export const waitRuleCodec = message<Omit<WaitsFeatureRule, "kind">>({
   ),
   isolatesFailures: optional(4, bool),
   refundsPauses: optional(5, bool),
+  sparesSends: optional(6, bool),
 });
 
 export const coordinatorTicketCodec = message<CoordinatorTicket>({

@@ -11,7 +11,9 @@ import {
   NOTIFICATION_TYPES,
   rerunTagOf,
 } from "#core/model/index";
+import { withGroupFields } from "#core/state-machine/groups/member";
 import type { OutboxMessage } from "#core/state-machine/index";
+import { groupedCall } from "#fixtures/grouped-calls";
 import { ASK, daily, failed, stepPermit, tokens } from "#fixtures/limit-events";
 import { limitRule } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
@@ -51,7 +53,8 @@ type Deliver = (message: OutboxMessage) => Promise<unknown>;
 export async function fieldsOfFormat8(partition: TestPartition): Promise<void> {
   const calls = new LoopedPartition(partition, PRODUCER);
   const rules = await partition.read((state) => state.rules());
-  const newest = rules.map((it) => (it.kind === "waits" ? { ...it, refundsPauses: true } : it));
+  const features = { refundsPauses: true, sparesSends: true };
+  const newest = rules.map((it) => (it.kind === "waits" ? { ...it, ...features } : it));
   await calls.apply({ kind: "update-rules", rules: [...RULES, ...newest] });
   let sequence = 0;
   const deliver: Deliver = (message) => {
@@ -62,6 +65,7 @@ export async function fieldsOfFormat8(partition: TestPartition): Promise<void> {
   await lostSteps(calls);
   await unstartedPause(calls);
   await queuedPause(calls);
+  await sparedSend(calls);
   await failedJob(calls);
   await lateDraft(new StreamPartition(partition));
   await taggedSignals(calls, deliver);
@@ -115,6 +119,19 @@ async function queuedPause(calls: LoopedPartition): Promise<void> {
   assert((await calls.partition.status(local("woken"))) === "inboxed", "the limit is full");
   await calls.apply({ kind: "pause-invocation", ...of, afterStep: true });
   assert((await calls.partition.status(local("woken"))) === "paused", "the call has left");
+}
+
+/** A replaced singleton is killed where it would pause, and its send goes on. */
+async function sparedSend(calls: LoopedPartition): Promise<void> {
+  const { flow } = groupedCall(local("sparing"), { singleton: "replace" }, "1");
+  const grouped = withGroupFields({ flow }, { id: local("of-sparing") });
+  const sent = { call: callOf(local("spared")), invocationIdCompletionId: 1, invokeTimeMs: 0 };
+  await calls.invoke("sparing", grouped);
+  await calls.attempt("sparing", PIN, command({ kind: "one-way-call", ...sent }));
+  await calls.invoke("replacing", grouped);
+  await calls.attempt("sparing", { kind: "pause", cause: undefined });
+  assert((await calls.partition.status(local("sparing"))) === "completed", "the call has ended");
+  assert((await calls.partition.status(local("spared"))) === "invoked", "its send goes on");
 }
 
 /** One call is paused before its admitted attempt has started, and one before its step has. */

@@ -104,6 +104,7 @@ const NAMES = {
     limitScopes: true,
     isolatesFailures: true,
     refundsPauses: true,
+    sparesSends: true,
   } satisfies Every<Sparse<WaitsFeatureRule>>,
   group: {
     isOfKey: true,

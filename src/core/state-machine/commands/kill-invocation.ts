@@ -1,25 +1,17 @@
-import { assert, assertNever } from "#base/assert";
-import {
-  decodeNotification,
-  type Failure,
-  type InvocationId,
-  KILLED,
-  NOTIFICATION_TYPES,
-} from "#core/model/index";
-import { confiningTenantOf } from "#core/model/security/tenant-of-call";
+import { assertNever } from "#base/assert";
+import { type Failure, type InvocationId, KILLED } from "#core/model/index";
 import type { CommandOf, RequestId } from "../command.ts";
 import { completeInvocation, completeUnstarted, type StartedStatus } from "../completion.ts";
 import { hasRunBefore } from "../flow-control/admission.ts";
-import { entriesOfTypes } from "../journal-selection.ts";
 import { reply, sendThroughOutbox } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
+import { endCallees } from "./end-callees.ts";
 import { leaveQueueAsPaused, pauseWithoutJournalEvent } from "./pause-invocation.ts";
 
 /** The most journal entries that one record scans for callees. */
 const ENTRIES_PER_RECORD_MAX = 256;
-const CALLEE_IDS = entriesOfTypes(NOTIFICATION_TYPES.callInvocationId);
 
 /** Kills an invocation at an operator's request, without involving its handler. */
 export function applyKillInvocation(turn: Turn, command: CommandOf<"kill-invocation">): void {
@@ -53,7 +45,7 @@ interface KillProgress {
  * Ends an invocation and, through the outbox, everything that it called.
  *
  *   scheduled, inboxed          -> free        waiting callers get KILLED, nothing is retained
- *   invoked, suspended, paused  -> completed   with KILLED; its callees are killed too
+ *   invoked, suspended, paused  -> completed   with KILLED; `endCallees` ends its callees
  *   completed, free             -> (same)      only reply
  *
  * An invocation with a long journal is paused first, and ends in a later record. The function then
@@ -100,14 +92,7 @@ function killStarted(
 ): PartitionReply | "goes-on" {
   const { length } = status.journal;
   const end = Math.min(length, from + ENTRIES_PER_RECORD_MAX);
-  const tenant = confiningTenantOf(status.metadata.flow);
-  const caller = tenant !== undefined && { tenant, callerId: id };
-  for (const { body } of turn.state.journals.select(id, { from, end, filter: CALLEE_IDS })) {
-    const { result } = decodeNotification(body);
-    assert(result.kind === "invocation-id", "this completion names the callee");
-    const targetId = result.invocationId as InvocationId;
-    sendThroughOutbox(turn, { kind: "kill", targetId, ...caller });
-  }
+  endCallees(turn, { id, status }, { from, end });
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < length) {
     // Pause the invocation, so that it does not run while its remaining callees are killed.

@@ -82,7 +82,10 @@ export function enforceRefusal(turn: Turn, id: InvocationId, failed: FailedAttem
 
 function endWith(turn: Turn, id: InvocationId, refusal: Failure, end: typeof CANCEL | typeof KILL) {
   changeClaims(turn, id, { refusal });
-  send(turn, { targetId: id, ...end });
+  const metadata = turn.state.invocations.get(id)?.metadata;
+  // A call that has refused a backend's handler takes these messages only from its own tenant.
+  const tenant = metadata?.hasRefusedBackend ? metadata.flow?.tenant : undefined;
+  send(turn, { targetId: id, tenant, ...end });
 }
 
 /** Returns the refusal in place of the cancellation that it has caused, or else undefined. */

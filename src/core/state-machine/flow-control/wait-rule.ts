@@ -26,6 +26,8 @@ export interface WaitsFeatureRule {
   readonly isolatesFailures?: boolean | undefined;
   /** Turns on the format feature `pause-refunds` for permits and queued calls. */
   readonly refundsPauses?: boolean | undefined;
+  /** Turns on the format feature `spared-sends`. */
+  readonly sparesSends?: boolean | undefined;
 }
 
 export interface HandlerLimit {
@@ -80,6 +82,10 @@ export function isolatesFailures(state: PartitionState): boolean {
 
 export function refundsPauses(state: PartitionState): boolean {
   return waitsFeatureRuleOf(state.rules())?.refundsPauses === true;
+}
+
+export function sparesSends(state: PartitionState): boolean {
+  return waitsFeatureRuleOf(state.rules())?.sparesSends === true;
 }
 
 /**
