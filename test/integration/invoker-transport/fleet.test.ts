@@ -249,6 +249,46 @@ describe.each([
     await eventually(async () => expect((await burst([one, two], 4))[1]).toBeGreaterThan(0));
   });
 
+  /** Two workers have answered through a balancer, and then leave. */
+  async function leaveBalancer() {
+    const old = await Promise.all(["a", "b"].map((name) => Pod.start(protocol, { name })));
+    const pods = [...old];
+    const balancer = await startBalancer(pods);
+    connectTo(balancer.uri);
+    await eventually(async () => expect(await burst(old, 8)).not.toContain(0));
+    for (const pod of old) pod.leave();
+    await eventually(() =>
+      expect(transport.stats()).toMatchObject({ connections: 0, connecting: 0 }),
+    );
+    return { pods, balancer };
+  }
+
+  test("a call reaches the new worker while its balancer still picks stopped ones", async () => {
+    const { pods, balancer } = await leaveBalancer();
+    const [stopped, fresh] = [pods[0] as Pod, await Pod.start(protocol, { name: "c" })];
+    pods.splice(0, 2, stopped, stopped, stopped, stopped);
+    pods[(balancer.connections() + 3) % 4] = fresh;
+
+    await call("/short");
+
+    expect(fresh.calls).toBe(1);
+  });
+
+  test("once all workers of a balancer are gone, only the first call tries several", async () => {
+    const { balancer } = await leaveBalancer();
+    const tries: number[] = [];
+
+    for (let made = 0; made < 2; made++) {
+      const [refused, before] = [new Recorder(), balancer.connections()];
+      transport.open({ method: "POST", path: "/short", headers: [] }, refused).end();
+      await refused.over();
+      expect(refused.error?.code).toBe("CONNECT_FAILED");
+      tries.push(balancer.connections() - before);
+    }
+
+    expect(tries).toEqual([9, 1]);
+  });
+
   test("a call fails without a loop of connections while the only worker leaves", async () => {
     const pod = await Pod.start(protocol);
     connectTo(`http://127.0.0.1:${pod.port}`);

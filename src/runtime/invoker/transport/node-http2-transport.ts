@@ -350,6 +350,10 @@ export class NodeHttp2Transport implements Transport {
     const error =
       session.connectError ??
       new TransportError("CONNECT_FAILED", "Connection was closed", { retrySafe: true });
+    if (this.#queue.length > 0 && this.#spread.takeAnotherTry(error)) {
+      this.#connect();
+      return;
+    }
     const queue = this.#queue;
     this.#queue = [];
     for (const { stream } of queue) stream.fail(error);

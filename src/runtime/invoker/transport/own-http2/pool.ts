@@ -205,6 +205,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     if (error === undefined && isUseless) this.#onUseless();
     else if (error === undefined) this.#connectIfNeeded();
     else if (this.#hasOthersToTry(error)) this.#pauseConnecting();
+    else if (this.#spread.takeAnotherTry(error)) this.#connect();
     else this.#failQueued(error);
   }
 

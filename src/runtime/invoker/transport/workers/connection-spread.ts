@@ -14,7 +14,7 @@ import { WORKER_HEADER } from "#core/service-protocol/index";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import type { WitnessRoutes } from "../ping-deadline.ts";
 import { namesHypercorn } from "../request-limit.ts";
-import type { ResponseHeaders, WorkerStatus } from "../transport.ts";
+import type { ResponseHeaders, TransportError, WorkerStatus } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { expiryOf } from "./connection-age.ts";
 import { HostAddresses } from "./host-addresses.ts";
@@ -27,6 +27,10 @@ const CONNECTIONS_PER_WORKER = 8;
 const SICK_CONNECTIONS_MAX = 8;
 /** After a failed connection, none is added for this long, and then one at a time. */
 const FAILURE_PAUSE_MS = 1_000;
+/** Behind a balancer, this many connections in a row may be refused before waiting calls fail. */
+const REFUSALS_MAX = 8;
+/** These causes of a failed connection take no time. There is none if the peer has closed it. */
+const REFUSAL_CODES: readonly unknown[] = [undefined, "ECONNREFUSED", "ECONNRESET", "EPIPE"];
 /** While this many connections open, a burst of calls waits for them, for a bounded time. */
 const BURST_CONNECTIONS_MIN = 4;
 const BURST_WAIT_MS = 1_000;
@@ -104,6 +108,9 @@ export class ConnectionSpread {
   /** The time of the latest failure to connect, until a connection succeeds. */
   #failedAtMs: number | undefined;
   #isPlainHypercorn = false;
+  /** True once two workers with names have been connected at the same time. */
+  #isFleet = false;
+  #refusalCount = 0;
   #burstEndMs = 0;
   #tendedAtMs = 0;
   #shrinkTimer: ScheduledCall | undefined;
@@ -142,6 +149,7 @@ export class ConnectionSpread {
     link.worker = new Worker(this.#table.named(name, name, nowMs).counts, nowMs);
     this.#table.forgetDown(() => this.#addresses.printExpected());
     link.state = "ready";
+    this.#refusalCount = 0;
     link.expiresAtMs = expiryOf(this.#options, nowMs);
     this.#shrinkLater();
   }
@@ -153,8 +161,19 @@ export class ConnectionSpread {
     if (name !== undefined && name !== link.name) {
       link.name = name;
       link.worker = this.#table.named(name, link.worker.counts.address, performance.now());
+      this.#isFleet ||= countNamed([...this.#links]) > 1;
     }
     return link.worker;
+  }
+
+  /**
+   * Returns true if the waiting calls get another connection, although the last one has failed. A
+   * balancer goes on picking a stopped worker for a moment, while others would take the calls.
+   */
+  takeAnotherTry({ code, cause }: TransportError): boolean {
+    const isRefused = REFUSAL_CODES.includes((cause as NodeJS.ErrnoException | undefined)?.code);
+    const mayTry = this.#isFleet && code === "CONNECT_FAILED" && isRefused;
+    return mayTry && ++this.#refusalCount <= REFUSALS_MAX;
   }
 
   onClosed(link: Link): void {
