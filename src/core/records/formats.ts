@@ -231,7 +231,7 @@ const FIRST_FORMATS = {
   "pause-refunds": 8,
   /** A request to begin a draft names its attempt, and discards no draft of a later one. */
   "ordered-drafts": 8,
-  /** The kill of a replaced or refused call cancels the calls that it awaits, and spares its sends. */
+  /** If a singleton or a spent budget kills a call, the sends of that call go on. */
   "spared-sends": 8,
 } as const satisfies Record<string, number>;
 

@@ -360,6 +360,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     targetId: field(1, invocationIdCodec),
     tenant: optional(2, string),
     callerId: optional(3, invocationIdCodec),
+    sparesSends: optional(4, bool),
   }),
   attach: variant(5, {
     targetId: field(1, invocationIdCodec),
@@ -378,6 +379,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     incarnation: field(2, uint),
     from: field(3, uint),
     requestId: optional(4, requestIdCodec),
+    sparesSends: optional(5, bool),
   }),
   "drop-sleeps": variant(26, {
     targetId: field(1, invocationIdCodec),

@@ -61,6 +61,8 @@ export type OutboxMessage =
       /** These name the killed caller, if it is a tenant's. */
       readonly tenant?: string | undefined;
       readonly callerId?: InvocationId | undefined;
+      /** The kill reaches no sends. Needs `spared-sends`. */
+      readonly sparesSends?: boolean | undefined;
     }
   | {
       readonly kind: "attach";
@@ -98,6 +100,7 @@ export type OutboxMessage =
       readonly from: number;
       /** The operator's waiting request. Undefined if the kill was propagated from a caller. */
       readonly requestId: RequestId | undefined;
+      readonly sparesSends?: boolean | undefined;
     }
   /** A partition's message to itself: remove a page of an ended invocation's sleeps. */
   | {

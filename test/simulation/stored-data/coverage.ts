@@ -195,7 +195,8 @@ const METADATA_FIELDS = [
 ] as const;
 const MESSAGE_FIELDS = {
   signal: ["rerunTag", "tenant"],
-  kill: ["tenant", "callerId"],
+  kill: ["tenant", "callerId", "sparesSends"],
+  "continue-kill": ["sparesSends"],
   attach: ["tenant"],
 };
 /** These optional fields must have a value in some record, or in a row at the end. */

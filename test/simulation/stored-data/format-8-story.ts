@@ -28,6 +28,7 @@ import {
   queuedFailure,
   remote,
   request,
+  run,
   suspend,
   target,
   workflowTarget,
@@ -121,17 +122,22 @@ async function queuedPause(calls: LoopedPartition): Promise<void> {
   assert((await calls.partition.status(local("woken"))) === "paused", "the call has left");
 }
 
-/** A replaced singleton is killed where it would pause, and its send goes on. */
+/** A replaced singleton is killed in two records. Its callee ends too, and its send goes on. */
 async function sparedSend(calls: LoopedPartition): Promise<void> {
   const { flow } = groupedCall(local("sparing"), { singleton: "replace" }, "1");
   const grouped = withGroupFields({ flow }, { id: local("of-sparing") });
   const sent = { call: callOf(local("spared")), invocationIdCompletionId: 1, invokeTimeMs: 0 };
   await calls.invoke("sparing", grouped);
-  await calls.attempt("sparing", PIN, command({ kind: "one-way-call", ...sent }));
+  const called = { call: callOf(local("unspared")), invocationIdCompletionId: 2, completionId: 3 };
+  const steps = Array.from({ length: 256 }, (_, index) => run(4 + index));
+  await calls.attempt("sparing", PIN, command({ kind: "call", ...called }), ...steps);
+  await calls.attempt("sparing", command({ kind: "one-way-call", ...sent }));
   await calls.invoke("replacing", grouped);
   await calls.attempt("sparing", { kind: "pause", cause: undefined });
-  assert((await calls.partition.status(local("sparing"))) === "completed", "the call has ended");
-  assert((await calls.partition.status(local("spared"))) === "invoked", "its send goes on");
+  const ends = { sparing: "completed", unspared: "completed", spared: "invoked" };
+  for (const [name, status] of Object.entries(ends)) {
+    assert((await calls.partition.status(local(name))) === status, "only the send goes on");
+  }
 }
 
 /** One call is paused before its admitted attempt has started, and one before its step has. */

@@ -22,7 +22,7 @@ import {
 } from "../flow-control/attempts.ts";
 import { enforceRefusal } from "../flow-control/refused-retries.ts";
 import { reportStepEnd, reportTicketStarts } from "../flow-control/returns.ts";
-import { isolatesFailures } from "../flow-control/wait-rule.ts";
+import { isolatesFailures, sparesSends } from "../flow-control/wait-rule.ts";
 import { mustKillReplaced } from "../groups/replacement.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
@@ -219,7 +219,7 @@ function killsReplaced(turn: Turn, progress: Progress, event: AttemptEvent): boo
   if (event.cause !== undefined) progress.draft.appendErrorEvent(event.cause, true);
   applyLastFailure(turn, progress, event);
   turn.state.invocations.put(progress.id, current(progress));
-  kill(turn, progress.id, { requestId: undefined });
+  kill(turn, progress.id, { requestId: undefined, sparesSends: sparesSends(turn.state) });
   return true;
 }
 

@@ -1,7 +1,6 @@
 import {
   CANCEL_SIGNAL,
   GROUP_RESULT_TYPE,
-  type InvocationId,
   type InvocationResult,
   isEventService,
   NOT_FOUND,
@@ -79,7 +78,7 @@ export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
       return;
     }
     case "kill":
-      if (!dropIfOfOtherOwner(turn, message)) killCallee(turn, message.targetId);
+      if (!dropIfOfOtherOwner(turn, message)) killCallee(turn, message);
       return;
     case "attach":
       applyAttach(turn, message);
@@ -121,9 +120,11 @@ function applyComplete(turn: Turn, message: OutboxMessage & { readonly kind: "co
  * Kills a callee, unless it delivers an event. An event reports what has happened, so it outlives
  * its sender.
  */
-function killCallee(turn: Turn, id: InvocationId): void {
-  const service = turn.state.invocations.get(id)?.metadata.target.service;
-  if (service === undefined || !isEventService(service)) kill(turn, id, { requestId: undefined });
+function killCallee(turn: Turn, message: OutboxMessage & { readonly kind: "kill" }): void {
+  const { targetId, sparesSends } = message;
+  const service = turn.state.invocations.get(targetId)?.metadata.target.service;
+  if (service !== undefined && isEventService(service)) return;
+  kill(turn, targetId, { requestId: undefined, sparesSends });
 }
 
 function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "attach" }): void {

@@ -7,7 +7,7 @@ import { reply, sendThroughOutbox } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
-import { endCallees } from "./end-callees.ts";
+import { killCallees } from "./kill-callees.ts";
 import { leaveQueueAsPaused, pauseWithoutJournalEvent } from "./pause-invocation.ts";
 
 /** The most journal entries that one record scans for callees. */
@@ -22,11 +22,12 @@ export function applyKillInvocation(turn: Turn, command: CommandOf<"kill-invocat
 /** Continues to kill an invocation whose journal is too long for one record. */
 export function continueKill(
   turn: Turn,
-  { targetId, incarnation, from, requestId }: OutboxMessage & { readonly kind: "continue-kill" },
+  message: OutboxMessage & { readonly kind: "continue-kill" },
 ): void {
+  const { targetId, incarnation, from, requestId, sparesSends } = message;
   const status = turn.state.invocations.get(targetId);
   const isSame = status !== undefined && status.metadata.incarnation === incarnation;
-  const answered = isSame ? kill(turn, targetId, { requestId, from }) : DONE;
+  const answered = isSame ? kill(turn, targetId, { requestId, from, sparesSends }) : DONE;
   if (answered !== "goes-on") reply(turn, requestId, DONE);
 }
 
@@ -39,13 +40,18 @@ interface KillProgress {
   readonly from?: number;
   /** Replaces KILLED, and spares the callees. */
   readonly failure?: Failure | undefined;
+  /**
+   * Leaves out the sends of the invocation and of its callees, which may undo their work. Stet sets
+   * it where its own kill stands in for a cancellation. Needs `spared-sends`.
+   */
+  readonly sparesSends?: boolean | undefined;
 }
 
 /**
  * Ends an invocation and, through the outbox, everything that it called.
  *
  *   scheduled, inboxed          -> free        waiting callers get KILLED, nothing is retained
- *   invoked, suspended, paused  -> completed   with KILLED; `endCallees` ends its callees
+ *   invoked, suspended, paused  -> completed   with KILLED; its callees are killed too
  *   completed, free             -> (same)      only reply
  *
  * An invocation with a long journal is paused first, and ends in a later record. The function then
@@ -88,11 +94,11 @@ export function kill(
 function killStarted(
   turn: Turn,
   { id, status }: { readonly id: InvocationId; readonly status: StartedStatus },
-  { requestId, failure, from = failure ? status.journal.length : 0 }: KillProgress,
+  { requestId, failure, sparesSends, from = failure ? status.journal.length : 0 }: KillProgress,
 ): PartitionReply | "goes-on" {
   const { length } = status.journal;
   const end = Math.min(length, from + ENTRIES_PER_RECORD_MAX);
-  endCallees(turn, { id, status }, { from, end });
+  killCallees(turn, { id, status }, { from, end, sparesSends });
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < length) {
     // Pause the invocation, so that it does not run while its remaining callees are killed.
@@ -104,6 +110,7 @@ function killStarted(
       incarnation,
       from: end,
       requestId,
+      sparesSends,
     });
     return "goes-on";
   }

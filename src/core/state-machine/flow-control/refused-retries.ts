@@ -15,6 +15,7 @@ import { changeClaims, claimsOf } from "./claims.ts";
 import { failureOfRefusal } from "./refusal-failure.ts";
 import { permitsToPayAgain } from "./ticket-plan.ts";
 import type { HeldTicket, TicketMessageOf } from "./tickets.ts";
+import { sparesSends } from "./wait-rule.ts";
 
 type FailedAttempt = Extract<AttemptEvent, { readonly kind: "fail-attempt" }>;
 
@@ -85,7 +86,8 @@ function endWith(turn: Turn, id: InvocationId, refusal: Failure, end: typeof CAN
   const metadata = turn.state.invocations.get(id)?.metadata;
   // A call that has refused a backend's handler takes these messages only from its own tenant.
   const tenant = metadata?.hasRefusedBackend ? metadata.flow?.tenant : undefined;
-  send(turn, { targetId: id, tenant, ...end });
+  const spared = end.kind === "kill" && { sparesSends: sparesSends(turn.state) };
+  send(turn, { targetId: id, tenant, ...end, ...spared });
 }
 
 /** Returns the refusal in place of the cancellation that it has caused, or else undefined. */

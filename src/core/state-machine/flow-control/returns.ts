@@ -328,7 +328,9 @@ export function returnTicketsOnServiceHold(
   const refunds = !mayRun && refundsPauses(turn.state);
   // A call that gets a refund may not pass a spent budget, since others may have used the refund.
   const { permits, reservations } = claimsOf(turn.state, id);
-  const isRefunded = refunds && reservations.some((it) => isOfUnusedPermit(it, permits));
+  const isRefunded =
+    (neverStarted && refundsPauses(turn.state)) ||
+    (refunds && reservations.some((it) => isOfUnusedPermit(it, permits)));
   halt(turn, id, selects, refunds);
   const hasPaid = !owesStart && !isRefunded;
   changeClaims(turn, id, { isInterrupted: isInterrupted || hasPaid || undefined });

@@ -84,8 +84,9 @@ export function refundsPauses(state: PartitionState): boolean {
   return waitsFeatureRuleOf(state.rules())?.refundsPauses === true;
 }
 
-export function sparesSends(state: PartitionState): boolean {
-  return waitsFeatureRuleOf(state.rules())?.sparesSends === true;
+/** Returns undefined in an earlier format, whose messages must not have this field. */
+export function sparesSends(state: PartitionState): true | undefined {
+  return waitsFeatureRuleOf(state.rules())?.sparesSends || undefined;
 }
 
 /**

@@ -97,10 +97,21 @@ export const REPLACE_PROBES: Probes = {
   prepare(plan) {
     plan.addHandler("Pages", "render", { "stet.singleton": "replace" });
     plan.addHandler("Pages", "search", { "stet.singleton": "replace" });
+    plan.addHandler("Pages", "unlock");
   },
   handlers: (run) => ({
-    "Pages/render": async (attempt, title) =>
-      title === null ? attempt.fail("no title") : noting(run, "titles")(attempt, title),
+    async "Pages/render"(attempt, title) {
+      if (title !== null) return await noting(run, "titles")(attempt, title);
+      await attempt.send({ service: "Pages", handler: "unlock" }, "page");
+      return attempt.fail("no title");
+    },
+    // It outlasts its sender, which the singleton kills before the next title is noted.
+    async "Pages/unlock"(attempt, page) {
+      const hasTitle = () => notesOf(run, "titles").length > 0;
+      while (!(await attempt.run("look", hasTitle)))
+        await attempt.value(await attempt.sleep(5_000));
+      await noting(run, "unlocked")(attempt, page);
+    },
     async "Pages/search"(attempt, word) {
       try {
         await attempt.value(await attempt.sleep(word === "newest" ? 1_000 : LONG_MS));
@@ -118,6 +129,7 @@ export const REPLACE_PROBES: Probes = {
     if (run.random.oneIn(2)) await run.settle(run.administer(`PATCH /invocations/${broken}/pause`));
     await send(run, "Pages/render", "A");
     await expectNotes(run, "titles", ["A"]);
+    await expectNotes(run, "unlocked", ["page"]);
     await repeatReplacedCalls(run);
   },
 };
@@ -132,9 +144,13 @@ function noting(run: Run, book: string): Handler {
   };
 }
 
+function notesOf(run: Run, book: string): unknown[] {
+  const all = [...(notes.get(run)?.values() ?? [])];
+  return all.flatMap(([name, input]) => (name === book ? input : []));
+}
+
 async function expectNotes(run: Run, book: string, expected: readonly unknown[]): Promise<void> {
-  const read = () =>
-    [...(notes.get(run)?.values() ?? [])].flatMap(([name, input]) => (name === book ? input : []));
+  const read = () => notesOf(run, book);
   await run.until(() => read().length >= expected.length, `${expected} have run`);
   await run.settle(run.pause(300));
   if (`${read()}` !== `${expected}`) throw new Error(`${read()} have run, and not ${expected}`);

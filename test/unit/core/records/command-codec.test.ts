@@ -207,7 +207,7 @@ const message = union<OutboxMessage>({
     runId: optional(invocationId),
   },
   signal: { targetId: invocationId, signal, result: notification },
-  kill: { targetId: invocationId },
+  kill: { targetId: invocationId, sparesSends: optional(fc.boolean()) },
   attach: { targetId: invocationId, sink, blocking: fc.boolean() },
   "answer-page": {
     targetId: invocationId,
@@ -220,6 +220,7 @@ const message = union<OutboxMessage>({
     incarnation: uint,
     from: uint,
     requestId: optional(fc.record({ epoch: uint, sequence: uint })),
+    sparesSends: optional(fc.boolean()),
   },
   "drop-sleeps": { targetId: invocationId, incarnation: uint, page: uint },
   "release-lock": { targetId: invocationId, instance: text },

@@ -59,7 +59,7 @@ test.each(FORMATS)("with spared-sends %s, a refused call's send is %s", async (o
 
 // One record scans 256 entries. The steps put each entry of a call and of a send on that edge.
 test.each([0, 1, 2, 3])(
-  "a replaced call cancels each call once, behind %i steps",
+  "a long kill ends calls and spares sends, behind %i steps",
   async (count) => {
     const { world } = await open(true);
     const { flow } = groupedCall(CALL, { singleton: "replace" }, "1");
@@ -79,17 +79,33 @@ test.each([0, 1, 2, 3])(
 
     expect(await world.calls.status(CALL)).toBe("completed");
     for (const at of rounds) {
-      expect(await world.calls.journal(local(`called-${at}`))).toEqual(["Input", "+Signal"]);
-      expect(await world.calls.journal(local(`sent-${at}`))).toEqual(["Input"]);
+      expect(await world.calls.status(local(`called-${at}`))).toBe("completed");
       expect(await world.calls.status(local(`sent-${at}`))).toBe("invoked");
     }
   },
 );
 
-test("an operator's kill still ends the send", async () => {
+test("the kill of a replaced call spares the send of its callee", async () => {
   const { world, states } = await open(true);
-  await world.call("a", COSTLY);
-  await world.attempt("a", PIN, STARTED, sendTo());
+  const { flow } = groupedCall(CALL, { singleton: "replace" }, "1");
+  const ids = { invocationIdCompletionId: 1, completionId: 2 };
+  await world.call("a", { ...flow });
+  await world.attempt("a", PIN, command({ kind: "call", call: callOf(local("callee")), ...ids }));
+  await world.attempt("callee", PIN, sendTo());
+  await world.call("b", { ...flow });
+
+  await world.attempt("a", { kind: "pause", cause: undefined });
+
+  expect(await world.calls.status(local("callee"))).toBe("completed");
+  expect(await states()).toEqual(["completed", "invoked"]);
+});
+
+test("an operator's kill ends the send, also of a replaced call", async () => {
+  const { world, states } = await open(true);
+  const { flow } = groupedCall(CALL, { singleton: "replace" }, "1");
+  await world.call("a", { ...flow });
+  await world.attempt("a", PIN, sendTo());
+  await world.call("b", { ...flow });
 
   await world.apply({ kind: "kill-invocation", invocationId: CALL, requestId: undefined });
 

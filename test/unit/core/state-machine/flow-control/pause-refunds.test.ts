@@ -185,3 +185,22 @@ test.each([
 
   expect([await spent(), await world.calls.status(local("a"))]).toEqual([100, "inboxed"]);
 });
+
+test.each([
+  [true, 100],
+  [undefined, 200],
+] as const)("with refunds %s, a call held before its start leaves %i spent", async (on, total) => {
+  const { world, spent } = await open(on);
+  const features = { isolatesFailures: true, refundsPauses: on };
+  const [flow, held] = [{ limit: "m", cost: tokens(100) }, [local("a")]];
+  await world.call("a", flow);
+  await world.setRules(RULES, { ...features, released: ["Free"] });
+  await world.apply({ kind: "review-claims", reviewed: [], held, neverStarted: held });
+  await world.setRules(RULES, features);
+  await world.call("b", flow);
+  await world.attempt("b", STARTED);
+
+  await world.attempt("a", ASK);
+
+  expect(await spent()).toBe(total);
+});
