@@ -27,7 +27,9 @@ test.each([
     run: (_name: string, write: (failures: number) => Promise<unknown>) => wait(write(failures)),
   };
 
-  const result = await runAlone(streamedStep(stub(step), { reset: undefined, keep: undefined }));
+  const result = await runAlone(
+    streamedStep<unknown, unknown>(stub(step), { reset: undefined, keep: undefined }),
+  );
 
   expect([result, new Headers(fetch.mock.calls[0]?.[1].headers).get(START)]).toEqual([
     "done",

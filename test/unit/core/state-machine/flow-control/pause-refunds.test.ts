@@ -2,7 +2,16 @@
 import { expect, test } from "vitest";
 import { ASK, daily, failed, STARTED, stepPermit, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
-import { END, local, output, PIN, run, runResult, suspend } from "#fixtures/partition-commands";
+import {
+  DEPLOYMENT,
+  END,
+  local,
+  output,
+  PIN,
+  run,
+  runResult,
+  suspend,
+} from "#fixtures/partition-commands";
 import { stub } from "../../../stub.ts";
 
 const RULES = [limitRule("m", { budgets: daily(100) })];
@@ -145,8 +154,8 @@ test.each([
 
 test.each([
   ["moves", true, undefined, "dp_other"],
-  ["stays in format 7", undefined, undefined, PIN.deploymentId],
-  ["takes no result", true, { index: 1, result: { kind: "void" } }, PIN.deploymentId],
+  ["stays in format 7", undefined, undefined, DEPLOYMENT],
+  ["takes no result", true, { index: 1, result: { kind: "void" } }, DEPLOYMENT],
 ] as const)("a woken call in a queue %s", async (_, refundsPauses, given, deploymentId) => {
   const { world, resume } = await open();
   const rules = [limitRule("m", { concurrency: 1 })];

@@ -80,7 +80,7 @@ test.each([
   [{ kind: "command", type: COMMAND_TYPES.sleep }, [A]],
 ])("an open attempt may have a step, and an ended one only by its reports (%#)", (event, ids) => {
   const { carried } = follow();
-  const events = [output(), { ...output(), ...event }];
+  const events = [output(), { ...output(), ...event } as ReturnType<typeof output>];
 
   carried.begin([reportOf(1, B), reportOf(2, B, events)], 10);
 
