@@ -289,6 +289,24 @@ describe.each([
     expect(tries).toEqual([9, 1]);
   });
 
+  test("a balancer that closes its connections only after seconds gets two", async () => {
+    const { pods, balancer } = await leaveBalancer();
+    const { port } = pods[0] as Pod;
+    const slow = {
+      get port() {
+        skippedMs += 3_000;
+        return port;
+      },
+    };
+    pods.splice(0, 2, slow as Pod);
+    const [refused, before] = [new Recorder(), balancer.connections()];
+
+    transport.open({ method: "POST", path: "/short", headers: [] }, refused).end();
+    await refused.over();
+
+    expect([refused.error?.code, balancer.connections() - before]).toEqual(["CONNECT_FAILED", 2]);
+  });
+
   test("a call fails without a loop of connections while the only worker leaves", async () => {
     const pod = await Pod.start(protocol);
     connectTo(`http://127.0.0.1:${pod.port}`);

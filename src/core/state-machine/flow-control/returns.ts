@@ -326,11 +326,10 @@ export function returnTicketsOnServiceHold(
   // An attempt that the hold cuts off may have begun a step that the journal lacks.
   const mayRun = turn.state.invocations.get(id)?.kind === "invoked";
   const refunds = !mayRun && refundsPauses(turn.state);
-  // A call that gets a refund may not pass a spent budget, since others may have used the refund.
+  // A suspended call that gets a refund may not pass a spent budget, since others may have used the
+  // refund. An admitted attempt still may, or a budget would refuse it as a retry.
   const { permits, reservations } = claimsOf(turn.state, id);
-  const isRefunded =
-    (neverStarted && refundsPauses(turn.state)) ||
-    (refunds && reservations.some((it) => isOfUnusedPermit(it, permits)));
+  const isRefunded = refunds && reservations.some((it) => isOfUnusedPermit(it, permits));
   halt(turn, id, selects, refunds);
   const hasPaid = !owesStart && !isRefunded;
   changeClaims(turn, id, { isInterrupted: isInterrupted || hasPaid || undefined });

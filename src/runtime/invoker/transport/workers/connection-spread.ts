@@ -27,10 +27,9 @@ const CONNECTIONS_PER_WORKER = 8;
 const SICK_CONNECTIONS_MAX = 8;
 /** After a failed connection, none is added for this long, and then one at a time. */
 const FAILURE_PAUSE_MS = 1_000;
-/** Behind a balancer, this many connections in a row may be refused before waiting calls fail. */
+/** Behind a balancer, waiting calls outlast this many failed connections within this time. */
 const REFUSALS_MAX = 8;
-/** These causes of a failed connection take no time. There is none if the peer has closed it. */
-const REFUSAL_CODES: readonly unknown[] = [undefined, "ECONNREFUSED", "ECONNRESET", "EPIPE"];
+const REFUSALS_MS_MAX = 2_000;
 /** While this many connections open, a burst of calls waits for them, for a bounded time. */
 const BURST_CONNECTIONS_MIN = 4;
 const BURST_WAIT_MS = 1_000;
@@ -110,7 +109,8 @@ export class ConnectionSpread {
   #isPlainHypercorn = false;
   /** True once two workers with names have been connected at the same time. */
   #isFleet = false;
-  #refusalCount = 0;
+  /** The connections that have failed since the last one was ready. */
+  #refusals: { count: number; readonly sinceMs: number } | undefined;
   #burstEndMs = 0;
   #tendedAtMs = 0;
   #shrinkTimer: ScheduledCall | undefined;
@@ -149,7 +149,7 @@ export class ConnectionSpread {
     link.worker = new Worker(this.#table.named(name, name, nowMs).counts, nowMs);
     this.#table.forgetDown(() => this.#addresses.printExpected());
     link.state = "ready";
-    this.#refusalCount = 0;
+    this.#refusals = undefined;
     link.expiresAtMs = expiryOf(this.#options, nowMs);
     this.#shrinkLater();
   }
@@ -170,10 +170,12 @@ export class ConnectionSpread {
    * Returns true if the waiting calls get another connection, although the last one has failed. A
    * balancer goes on picking a stopped worker for a moment, while others would take the calls.
    */
-  takeAnotherTry({ code, cause }: TransportError): boolean {
-    const isRefused = REFUSAL_CODES.includes((cause as NodeJS.ErrnoException | undefined)?.code);
-    const mayTry = this.#isFleet && code === "CONNECT_FAILED" && isRefused;
-    return mayTry && ++this.#refusalCount <= REFUSALS_MAX;
+  takeAnotherTry({ code }: TransportError): boolean {
+    if (!this.#isFleet || code !== "CONNECT_FAILED") return false;
+    const nowMs = performance.now();
+    this.#refusals ??= { count: 0, sinceMs: nowMs };
+    this.#refusals.count += 1;
+    return this.#refusals.count <= REFUSALS_MAX && nowMs - this.#refusals.sinceMs < REFUSALS_MS_MAX;
   }
 
   onClosed(link: Link): void {

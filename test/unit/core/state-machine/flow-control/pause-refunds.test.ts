@@ -195,21 +195,21 @@ test.each([
   expect([await spent(), await world.calls.status(local("a"))]).toEqual([100, "inboxed"]);
 });
 
-test.each([
-  [true, 100],
-  [undefined, 200],
-] as const)("with refunds %s, a call held before its start leaves %i spent", async (on, total) => {
-  const { world, spent } = await open(on);
-  const features = { isolatesFailures: true, refundsPauses: on };
+test("a budget that refuses lets a call run that was admitted before a hold", async () => {
+  const { world } = await open(true);
+  const rules = [limitRule("m", { budgets: daily(100), refusesWhenSpent: true })];
+  const on = { isolatesFailures: true, refundsPauses: true };
   const [flow, held] = [{ limit: "m", cost: tokens(100) }, [local("a")]];
+  await world.setRules(rules, on);
   await world.call("a", flow);
-  await world.setRules(RULES, { ...features, released: ["Free"] });
+  await world.setRules(rules, { ...on, released: ["Free"] });
   await world.apply({ kind: "review-claims", reviewed: [], held, neverStarted: held });
-  await world.setRules(RULES, features);
+  await world.setRules(rules, on);
   await world.call("b", flow);
   await world.attempt("b", STARTED);
 
   await world.attempt("a", ASK);
 
-  expect(await spent()).toBe(total);
+  expect(await world.calls.status(local("a"))).toBe("invoked");
+  expect(world.effects.filter(({ kind }) => kind === "limits-granted")).toHaveLength(1);
 });
