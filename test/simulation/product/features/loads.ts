@@ -91,10 +91,10 @@ async function queueTurns(run: Run): Promise<void> {
       underLimit("fair", jobOf(`turn-${tenant}${i}`, { tenant, ...more })),
     );
   await run.putRules([["fair", { rates: ["1/1h"] }]]);
-  await startAll(run, [
-    ...Object.entries(WEIGHTS).flatMap(([tenant, weight]) => jobsOf(tenant, weight * each)),
-    ...jobsOf("low", each + 4, { priority: 4 }),
-  ]);
+  // All at once would not fit into a log whose bound `sizes` has lowered.
+  for (const [tenant, weight] of Object.entries(WEIGHTS))
+    await startAll(run, jobsOf(tenant, weight * each));
+  await startAll(run, jobsOf("low", each + 4, { priority: 4 }));
   await run.pause(1_000);
 }
 
