@@ -213,3 +213,18 @@ test("a budget that refuses lets a call run that was admitted before a hold", as
   expect(await world.calls.status(local("a"))).toBe("invoked");
   expect(world.effects.filter(({ kind }) => kind === "limits-granted")).toHaveLength(1);
 });
+
+test("a held call whose step may have begun passes the budget that it has spent", async () => {
+  const { world, spent } = await open(true);
+  const on = { isolatesFailures: true, refundsPauses: true };
+  await world.call("a", {});
+  await world.attempt("a", ORDERED, stepPermit(1, "m", 100));
+  await world.attempt("a", STARTED);
+  await world.setRules(RULES, { ...on, released: ["Free"] });
+  await world.apply({ kind: "review-claims", reviewed: [], held: [local("a")], neverStarted: [] });
+  await world.setRules(RULES, on);
+
+  await world.attempt("a", ASK);
+
+  expect(await spent()).toBe(200);
+});
