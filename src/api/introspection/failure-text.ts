@@ -5,11 +5,6 @@ import {
   hideSignedTokens,
 } from "#core/model/index";
 
-/** Formats a failure as invocation results show it: `[409] killed`. */
-export function formatFailure(failure: Failure): string {
-  return `[${failure.code}] ${hideSignedTokens(failure.message)}`;
-}
-
 /** Formats a failure as attempts and promises show it: `[500 Internal] message`. */
 export function formatFailureWithCodeName(failure: Failure): string {
   return `[${formatFailureCode(failure.code)}] ${hideSignedTokens(failure.message)}`;

@@ -1,5 +1,6 @@
 import { INVOCATION_STATES } from "#core/filter-words/index";
 import {
+  formatFailure,
   formatTarget,
   futureToJson,
   partitionKeyOf,
@@ -7,7 +8,7 @@ import {
   queueNumberOf,
 } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
-import { formatAttemptFailure, formatFailure } from "./failure-text.ts";
+import { formatAttemptFailure } from "./failure-text.ts";
 import { errorSummaryOf, holdsKeyLock, normalizedErrorOf } from "./lists/problem.ts";
 import {
   QUEUE_ENTRY_STATUSES,

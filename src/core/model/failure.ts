@@ -1,3 +1,5 @@
+import { hideSignedTokens } from "./security/signed-token.ts";
+
 /** A terminal failure of an invocation or of one of its steps, as handlers and callers see it. */
 export interface Failure {
   /** Invocation error code; HTTP status codes are used where they fit. */
@@ -11,6 +13,11 @@ export interface Failure {
 /** Builds a failure that carries only a code and a message. */
 export function failureOf(code: number, message: string): Failure {
   return { code, message, metadata: undefined, stacktrace: undefined };
+}
+
+/** Formats a failure as invocation results show it: `[409] killed`. */
+export function formatFailure(failure: Failure): string {
+  return `[${failure.code}] ${hideSignedTokens(failure.message)}`;
 }
 
 /** Failure of an invocation that an operator killed. */

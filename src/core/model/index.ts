@@ -29,6 +29,7 @@ export type { Failure, InvocationResult } from "./failure.ts";
 export {
   CANCELED,
   failureOf,
+  formatFailure,
   KILLED,
   NOT_FOUND,
   PROMISE_ALREADY_COMPLETED,

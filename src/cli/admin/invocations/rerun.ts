@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import { findKeptKeyProblem, KILLED_SENDS_NOTICE, OLD_RESULT_NOTICE } from "#core/api-types/reruns";
 import type { RerunBody, RerunReply } from "#core/api-types/views";
-import { KILLED } from "#core/model/index";
+import { formatFailure, KILLED } from "#core/model/index";
 import { mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readInputArgument } from "../calls/given-payloads.ts";
@@ -12,8 +12,6 @@ import { appendScopeToName, type ScopeOptions, withScopeOptions } from "../scope
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
 import { warnIfRestarted } from "./earlier-restarts.ts";
 import type { InvocationRow } from "./invocation-row.ts";
-
-const KILLED_TEXT = `[${KILLED.code}] ${KILLED.message}`;
 
 interface RerunOptions {
   readonly input?: string;
@@ -54,7 +52,7 @@ export function rerunCommand(): Command {
     const keepsKey = run.options.keepKey === true || row.target_service_ty === "workflow";
     if (keepsKey) requireReplaceable(row);
     else if (row.idempotency_key !== undefined) run.terminal.note(`Warning: ${OLD_RESULT_NOTICE}`);
-    if (row.completion_failure === KILLED_TEXT)
+    if (row.completion_failure === formatFailure(KILLED))
       run.terminal.note(`Warning: ${KILLED_SENDS_NOTICE}`);
     await warnIfRestarted(run, id);
     if (keepsKey)
