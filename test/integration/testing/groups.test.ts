@@ -33,6 +33,20 @@ const search = restate.service({
         return name;
       },
     ),
+    publish: handler(
+      { metadata: { "stet.singleton": "replace" } },
+      async (context: restate.Context, title: string | null): Promise<string> => {
+        if (title !== null) return title;
+        context
+          .serviceSendClient(search)
+          .unlock("page", restate.rpc.sendOpts({ delay: { hours: 1 } }));
+        await context.run("lock", () => {});
+        throw new Error("no title");
+      },
+    ),
+    unlock: async (_: restate.Context, page: string): Promise<void> => {
+      runs.push(page);
+    },
     edit: async (context: restate.Context): Promise<void> => {
       for (let version = 1; version <= 20; version++) {
         context.serviceSendClient(search).index({ page: "b", version });
@@ -84,4 +98,23 @@ test("calls are debounced, batched and replaced, and each has its own result", a
   await time.advance("1h");
   await expect(ingress.result(old)).rejects.toThrow("409");
   expect(await ingress.result(newer)).toBe("new");
+});
+
+test("a singleton kills a broken call, and that call's send still arrives", async () => {
+  const server = await TestServer.start({ services: [search], logger: () => undefined });
+  await using _ = { [Symbol.asyncDispose]: () => server.stop() };
+  const { ingress, time } = server;
+  runs.length = 0;
+  time.stop();
+  const options = rpc.sendOpts<string | null>({ idempotencyKey: "broken" });
+  const broken = await ingress.serviceSendClient(search).publish(null, options);
+  await time.advance("1m");
+
+  await ingress.serviceSendClient(search).publish("A");
+  await time.advance("10m");
+
+  await expect(ingress.result(broken)).rejects.toThrow("killed");
+  expect(runs).toEqual([]);
+  await time.advance("1h");
+  expect(runs).toEqual(["page"]);
 });
