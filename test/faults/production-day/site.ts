@@ -13,7 +13,7 @@ import { createNamedNetwork, type Network } from "../failover/network.ts";
 import { until } from "../harness.ts";
 import { balance, Readiness } from "./balancer.ts";
 import type { Installation } from "./install.ts";
-import { WITH_PRIORITY } from "./isolate.ts";
+import { withPriority } from "./isolate.ts";
 import { type Crash, Ledger } from "./ledger.ts";
 import type { NameServer } from "./name-server.ts";
 import { bearer, createTokens, type Tokens } from "./tokens.ts";
@@ -389,10 +389,13 @@ export async function insist<T>(ask: () => Promise<T>): Promise<T> {
   return answer as T;
 }
 
-/** Each program leads a process group, which a kill can reach. Workers give up their priority. */
+/**
+ * Each program leads a process group, which a kill can reach. Workers give up their priority, and
+ * nodes outrank the day's users too, who would otherwise keep them off the cores for a second.
+ */
 function launcherOf(host: number): readonly string[] {
   return host < NODE_HOSTS.length
-    ? WITH_PRIORITY
+    ? withPriority(-10)
     : ["setsid", "sh", "-c", 'renice 0 -p $$ >/dev/null; exec "$@"', "sh"];
 }
 
