@@ -64,7 +64,10 @@ export function install(checkout: string, folder: string): Installation {
   const pythonCommand = readPythonCommand(checkout);
   const hasEndUsers = checkout === REPOSITORY || listsEndUsers(build);
   const libraryHas = (word: string): boolean =>
-    checkout === REPOSITORY || readFileSync(join(checkout, "docs/library.md")).includes(word);
+    checkout === REPOSITORY ||
+    globSync("docs/{,reference/}library.md", { cwd: checkout }).some((page) =>
+      readFileSync(join(checkout, page)).includes(word),
+    );
   return {
     ...{ build, app, pythonEnvironment, pythonCommand, hasEndUsers },
     hasHeartbeats: libraryHas("heartbeat"),
