@@ -19,8 +19,11 @@ const UNANSWERED_MS_MAX = 60_000;
  * repeats younger ones immediately, since the node is more often lost than paused.
  */
 const LONG_STEP_MS = 3_000;
-/** An earlier leader that has not noticed the change yet, or is very busy, gets this long. */
-const FIRST_ANSWER_MS_MAX = 2_000;
+/**
+ * An earlier leader that has not noticed the change yet, or is very busy, gets this long. Only its
+ * answer names the steps that the log lacks, and these repeat afterwards.
+ */
+const FIRST_ANSWER_MS_MAX = 10_000;
 
 /**
  * Tells a new leader which invocations still have an attempt of an earlier one, on this node or

@@ -103,7 +103,7 @@ function ask(...peers: Peer[]) {
 }
 
 test.each([{}, { answer: { isLeading: true } }])(
-  "a living node with %j keeps all calls waiting for 2 s",
+  "a living node with %j keeps all calls waiting for 10 s",
   async (peer) => {
     const { elsewhere, pass, told } = ask(peer, { silentMs: 1 });
     const onKnown = vi.fn();
@@ -116,7 +116,7 @@ test.each([{}, { answer: { isLeading: true } }])(
       told(),
     ];
 
-    await pass(1_999);
+    await pass(9_999);
     expect(view()).toEqual([true, false, false, 0, "unknown"]);
     await pass(1);
 
@@ -124,6 +124,17 @@ test.each([{}, { answer: { isLeading: true } }])(
     expect([elsewhere.isAwaited(ID), elsewhere.awaitedStepMs]).toEqual([true, 0]);
   },
 );
+
+test("a busy node that answers after 5 s keeps a step that the log lacks", async () => {
+  const { elsewhere, peers, pass } = ask({});
+  await pass(5_000);
+  expect(elsewhere.has(ID)).toBe(true);
+
+  peers[0] = { answer: CARRYING };
+  await pass(250);
+
+  expect([elsewhere.has(ID), elsewhere.has(OTHER)]).toEqual([true, false]);
+});
 
 test.each([
   [9_999, true],

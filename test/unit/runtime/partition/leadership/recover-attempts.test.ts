@@ -85,7 +85,7 @@ function lead(answers: Map<number, BusyHandlers>) {
 test("an attempt that its node has ended does not wait for a third node", async () => {
   const answers = new Map([[2, carrying(SHORT, LONG)]]);
   const { startedIn } = lead(answers);
-  expect(await startedIn(3_000)).toEqual([]);
+  expect(await startedIn(11_000)).toEqual([]);
 
   answers.set(2, carrying(LONG));
 
