@@ -14,10 +14,11 @@ const FOLDER = "STET_PRODUCTION_DAY_FOLDER";
  * Starts a command in a session of its own, and with a higher priority where that is allowed. Real
  * nodes and balancers share no cores with other tests, and a starved node counts as dead.
  */
-export function withPriority(nice: number): readonly string[] {
-  const raise = `echo ${nice} >/proc/self/autogroup; renice ${nice} -p $$`;
-  return ["setsid", "sh", "-c", `{ ${raise}; } >/dev/null 2>&1; exec "$@"`, "sh"];
-}
+export const WITH_PRIORITY = [
+  ...["setsid", "sh", "-c"],
+  '{ echo -5 >/proc/self/autogroup; renice -5 -p $$; } >/dev/null 2>&1; exec "$@"',
+  "sh",
+];
 
 /**
  * Starts this program again in new namespaces, where it calls `run` with a temporary folder.
@@ -34,7 +35,7 @@ export async function isolated(run: (folder: string) => Promise<number>): Promis
   await using harness = new Harness("production-day");
   const { folder } = harness;
   const again = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
-  const command = [...withPriority(-5), "unshare", ...ISOLATION_FLAGS, ...again];
+  const command = [...WITH_PRIORITY, "unshare", ...ISOLATION_FLAGS, ...again];
   const child = spawn("setpriv", ["--pdeathsig=KILL", ...command], {
     stdio: "inherit",
     env: { ...process.env, [ISOLATION_MARK]: "1", [FOLDER]: folder, TMPDIR: folder },

@@ -13,7 +13,7 @@ import { createNamedNetwork, type Network } from "../failover/network.ts";
 import { until } from "../harness.ts";
 import { balance, Readiness } from "./balancer.ts";
 import type { Installation } from "./install.ts";
-import { withPriority } from "./isolate.ts";
+import { WITH_PRIORITY } from "./isolate.ts";
 import { type Crash, Ledger } from "./ledger.ts";
 import type { NameServer } from "./name-server.ts";
 import { bearer, createTokens, type Tokens } from "./tokens.ts";
@@ -389,13 +389,10 @@ export async function insist<T>(ask: () => Promise<T>): Promise<T> {
   return answer as T;
 }
 
-/**
- * Each program leads a process group, which a kill can reach. Workers give up their priority, and
- * nodes outrank the day's users too, who would otherwise keep them off the cores for a second.
- */
+/** Each program leads a process group, which a kill can reach. Workers give up their priority. */
 function launcherOf(host: number): readonly string[] {
   return host < NODE_HOSTS.length
-    ? withPriority(-10)
+    ? WITH_PRIORITY
     : ["setsid", "sh", "-c", 'renice 0 -p $$ >/dev/null; exec "$@"', "sh"];
 }
 
