@@ -158,12 +158,11 @@ async function pauseAndResume({ site, bursts }: Scene, deployment: Deployment): 
     const lines = isOk ? [] : stderr.trim().split("\n");
     findings.push(...lines.filter((line) => !HAS_ENDED.test(line)));
   };
-  // On busy cores, the command's first query can outlast the jobs, so each try has its own.
   const pause = async () => {
-    await bursts.jobs([deployment], 40, "jobOnce");
     await operate("pause");
     return (await site.listPaused(handler)).length === 0 && `no call of ${handler} is paused`;
   };
+  await bursts.jobs([deployment], 40, "jobOnce");
   const none = await poll(pause, { pauseMs: 2_000, timeoutMs: PAUSING_MS_MAX });
   await operate("resume");
   return none === false ? findings : [none, ...findings];
