@@ -119,7 +119,8 @@ async function approveAndWait(): Promise<void> {
   await tab.shows("Refund order 7?");
   const busy = await tab.ask("Are you busy?");
   await tab.answerOf(busy, "as long as I asked.");
-  match(development.output, /429 (retry-after-ms=3000|Too Many Requests)/);
+  const refusal = existsSync("app.py") ? /429 Too Many Requests/ : /429 retry-after-ms=3000/;
+  match(development.output, refusal);
   passed("a question is answered during an approval, through a model that answers 429");
 
   await tab.picture("approval");
