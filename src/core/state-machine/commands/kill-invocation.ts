@@ -19,7 +19,10 @@ export function applyKillInvocation(turn: Turn, command: CommandOf<"kill-invocat
   if (answered !== "goes-on") reply(turn, command.requestId, answered);
 }
 
-/** Continues to kill an invocation whose journal is too long for one record. */
+/**
+ * Continues to kill an invocation whose journal is too long for one record. If another kill has
+ * ended it meanwhile, and perhaps spared its sends, this one is answered as if it had come later.
+ */
 export function continueKill(
   turn: Turn,
   message: OutboxMessage & { readonly kind: "continue-kill" },
@@ -27,11 +30,12 @@ export function continueKill(
   const { targetId, incarnation, from, requestId, sparesSends } = message;
   const status = turn.state.invocations.get(targetId);
   const isSame = status !== undefined && status.metadata.incarnation === incarnation;
-  const answered = isSame ? kill(turn, targetId, { requestId, from, sparesSends }) : DONE;
-  if (answered !== "goes-on") reply(turn, requestId, DONE);
+  const answered = isSame ? kill(turn, targetId, { requestId, from, sparesSends }) : NOT_FOUND;
+  if (answered !== "goes-on") reply(turn, requestId, answered);
 }
 
 const DONE: PartitionReply = { kind: "done" };
+const NOT_FOUND: PartitionReply = { kind: "not-found" };
 
 /** The progress of a kill, and the request that waits for it. */
 interface KillProgress {
@@ -66,7 +70,7 @@ export function kill(
   if (status === undefined) {
     // An attempt may outlive its invocation: aborting one that does not exist is harmless.
     turn.effects.push({ kind: "abort", invocationId: id });
-    return { kind: "not-found" };
+    return NOT_FOUND;
   }
   const result = { kind: "failure", failure: progress.failure ?? KILLED } as const;
   switch (status.kind) {

@@ -282,6 +282,24 @@ describe("a kill of an invocation with a long journal", () => {
     await assertPartitionInvariants(partition);
   });
 
+  // The other kill may be one that spares sends, so this one has not done what it was asked.
+  test.each([
+    ["kept", "already-completed"],
+    ["purged", "not-found"],
+  ])("that another kill has overtaken reports no success, if the call is %s", async (how, kind) => {
+    const partition = await caller();
+    const earlier = await partition.apply({ ...kill, requestId: undefined });
+    const later = await partition.apply({ ...kill, requestId: requestId(2) });
+    await deliverAll(partition, earlier);
+    if (how === "purged")
+      await partition.apply({ ...kill, kind: "purge-invocation", requestId: undefined });
+
+    const items = selfSent(later).map(({ message }) => ({ sequence: 1_000_000, message }));
+    const last = await partition.apply({ kind: "deliver", producer: PARTITION_ID, items });
+
+    expect(repliesOf(last)).toEqual([{ kind }]);
+  });
+
   test("does not reach a later run of its id", async () => {
     const partition = await caller();
     const first = await partition.apply({ ...kill, requestId: undefined });
