@@ -12,11 +12,12 @@ const CAUSES_MAX = 30;
 
 /**
  * Returns a table that counts the matching invocations by cause. Returns an empty string with
- * `--json`, or while the node's index is not ready.
+ * `--json`, or while the node's index is not ready. It also does so if the user has agreed already:
+ * on a busy cluster the counts take many seconds, in which the chosen calls would go on.
  */
 export async function renderCountsByCause(run: CommandRun, show: string): Promise<string> {
   const { client, options, terminal } = run;
-  if (options.json === true) return "";
+  if (options.json === true || (options.yes === true && options.dryRun !== true)) return "";
   const summary = await client.find<InvocationSummary>("/stet/summary");
   if (summary?.indexing !== null) return "";
   const count = async (words: string): Promise<number> => {

@@ -166,3 +166,17 @@ test("before the question, they are counted by cause, and the rest by state", as
     "  100  failing  -          -",
   ]);
 });
+
+test.each([
+  ["pause Shop --yes", false],
+  ["pause Shop --yes --limit 2000", false],
+  ["pause Shop --yes --dry-run", true],
+  ["pause Shop --limit 2000", true],
+])("invocations %s waits for counts by cause: %s", async (words, isCounted) => {
+  const summary = { indexing: null, counts: {}, causes: [] };
+  const { run, asked } = await serve({ "GET /stet/summary": summary });
+
+  await run(`invocations ${words}`);
+
+  expect(asked.some(({ line }) => line === "GET /stet/summary")).toBe(isCounted);
+});
