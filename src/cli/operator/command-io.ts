@@ -4,7 +4,7 @@ import { type ExitCode, OperatorError, toCommandFailure, usageError } from "./op
 import type { Terminal } from "./terminal.ts";
 
 /** Prints a command's result and prompts the user for confirmation. */
-export interface CommandIo {
+export interface CommandIo extends Pick<CommandIoOptions, "isAgreed"> {
   /** Prints the result: for scripts as JSON, for people as text. */
   report(value: unknown, text: string | (() => string)): void;
   /**
@@ -54,6 +54,7 @@ export function createCommandIo(terminal: Terminal, options: CommandIoOptions): 
     });
   };
   return {
+    isAgreed,
     report: (value, text) => {
       if (isJson) terminal.print(reformatJson(printJson(value), 2));
       else terminal.print(typeof text === "string" ? text : text());

@@ -17,7 +17,7 @@ const CAUSES_MAX = 30;
  */
 export async function renderCountsByCause(run: CommandRun, show: string): Promise<string> {
   const { client, options, terminal } = run;
-  if (options.json === true || (options.yes === true && options.dryRun !== true)) return "";
+  if (options.json === true || (run.isAgreed && options.dryRun !== true)) return "";
   const summary = await client.find<InvocationSummary>("/stet/summary");
   if (summary?.indexing !== null) return "";
   const count = async (words: string): Promise<number> => {

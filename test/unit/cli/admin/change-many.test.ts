@@ -168,15 +168,16 @@ test("before the question, they are counted by cause, and the rest by state", as
 });
 
 test.each([
-  ["pause Shop --yes", false],
-  ["pause Shop --yes --limit 2000", false],
-  ["pause Shop --yes --dry-run", true],
-  ["pause Shop --limit 2000", true],
-])("invocations %s waits for counts by cause: %s", async (words, isCounted) => {
+  ["pause Shop --yes", "", false],
+  ["pause Shop --yes --limit 2000", "", false],
+  ["pause Shop", "true", false],
+  ["pause Shop --yes --dry-run", "", true],
+  ["pause Shop --limit 2000", "", true],
+])("invocations %s with CI=%s waits for counts by cause: %s", async (words, ci, isCounted) => {
   const summary = { indexing: null, counts: {}, causes: [] };
-  const { run, asked } = await serve({ "GET /stet/summary": summary });
+  const { run, asked, url } = await serve({ "GET /stet/summary": summary });
 
-  await run(`invocations ${words}`);
+  await run(`invocations ${words}`, { RESTATE_ADMIN_URL: url, CI: ci });
 
   expect(asked.some(({ line }) => line === "GET /stet/summary")).toBe(isCounted);
 });
