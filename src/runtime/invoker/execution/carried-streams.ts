@@ -35,7 +35,8 @@ function runningElsewhere(deploymentId: DeploymentId | undefined): InvocationAtt
 export interface WorkElsewhere {
   /** The deployment of each attempt, which is not drained while that runs. */
   readonly attempts: ReadonlyMap<InvocationId, DeploymentId | undefined>;
-  readonly locks: readonly HeldLock[];
+  /** This is undefined until all nodes have answered, or are no longer waited for. */
+  readonly locks: readonly HeldLock[] | undefined;
 }
 
 /** The part of `CarriedStreams` that partitions use. */
@@ -94,8 +95,8 @@ export class CarriedStreams {
     if (this.#here.size > 0) this.#here.delete(invocationId);
   }
 
-  /** A new leader sets `unknown` first, and `none` when it has stopped asking. */
-  setElsewhere(partitionId: number, work: WorkElsewhere | "unknown" | "none"): void {
+  /** A new leader sets what it knows so far, and `none` when it has stopped asking. */
+  setElsewhere(partitionId: number, work: WorkElsewhere | "none"): void {
     const locks = this.#locks.get(partitionId) ?? new LocksElsewhere(this.#scheduler);
     if (work === "none") {
       this.#elsewhere.delete(partitionId);
@@ -105,9 +106,8 @@ export class CarriedStreams {
       return;
     }
     this.#locks.set(partitionId, locks);
-    if (work === "unknown") return;
     this.#elsewhere.set(partitionId, work.attempts);
-    locks.update(work.locks);
+    if (work.locks !== undefined) locks.update(work.locks);
   }
 
   /** Notes that the leader of a partition has ended an invocation, as in a kill. */

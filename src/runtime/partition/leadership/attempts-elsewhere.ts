@@ -93,18 +93,16 @@ export class AttemptsElsewhere {
   async watch(): Promise<void> {
     const { clock, scheduler, invoker } = this.#services;
     const startMs = clock.monotonicMs();
-    invoker.carried.setElsewhere(this.#partitionId, "unknown");
+    invoker.carried.setElsewhere(this.#partitionId, { attempts: new Map(), locks: undefined });
     while (!this.#isClosed) {
       const isSure = await this.#ask();
       const waitedMs = clock.monotonicMs() - startMs;
       if (this.#isClosed) return;
+      const answers = [...this.#answers.values()];
+      const attempts = new Map(
+        answers.flatMap(({ carried, deployments }) => carried.map((id) => [id, deployments?.[id]])),
+      );
       if (isSure || this.#ids !== undefined || waitedMs >= FIRST_ANSWER_MS_MAX) {
-        const answers = [...this.#answers.values()];
-        const attempts = new Map(
-          answers.flatMap(({ carried, deployments }) =>
-            carried.map((id) => [id, deployments?.[id]]),
-          ),
-        );
         const abandoned = waitedMs < ABANDONED_MS ? answers.flatMap(({ ids }) => ids) : [];
         this.#ids = new Set([...attempts.keys(), ...abandoned]);
         const locks = answers.flatMap((answer) => answer.locks);
@@ -112,7 +110,7 @@ export class AttemptsElsewhere {
         invoker.carried.setElsewhere(this.#partitionId, isOver ? "none" : { attempts, locks });
         this.#endRound();
         if (isOver) break;
-      }
+      } else invoker.carried.setElsewhere(this.#partitionId, { attempts, locks: undefined });
       await sleep(scheduler, waitedMs < ABANDONED_MS ? POLL_MS.early : POLL_MS.late);
     }
     this.#carriers.clear();

@@ -8,6 +8,7 @@ import { OBJECT, SERVICE, WORKFLOW } from "../fake-node.ts";
 import { activeWith, fakeTime, ID, OTHER_ID } from "../parts.ts";
 
 const KEY = serviceInstanceKeyOf(OBJECT);
+const UNKNOWN = { attempts: new Map(), locks: undefined };
 const LOCKED: WorkElsewhere = {
   attempts: new Map([[OTHER_ID, undefined]]),
   locks: [[KEY, OTHER_ID]],
@@ -70,15 +71,15 @@ test.each([
   [LOCKED, true, { invocationId: OTHER_ID }, false],
   [LOCKED, true, { target: WORKFLOW }, false],
   [LOCKED, true, { host: { partitionId: 1 } }, false],
-  ["unknown", false, {}, false],
-  ["unknown", true, {}, true],
-  ["unknown", true, { target: SERVICE }, false],
+  [UNKNOWN, false, {}, false],
+  [UNKNOWN, true, {}, true],
+  [UNKNOWN, true, { target: SERVICE }, false],
   ["none", true, {}, false],
 ] as const)(
   "with the work %j elsewhere (after a kill: %s), a call with %j waits: %s",
   (work, isKilled, fields, expected) => {
     const { carried, waits } = start();
-    carried.setElsewhere(0, "unknown");
+    carried.setElsewhere(0, UNKNOWN);
 
     carried.setElsewhere(0, work);
     if (isKilled) carried.noteAbort(0);
@@ -87,7 +88,7 @@ test.each([
   },
 );
 
-test.each([LOCKED, "unknown"] as const)(
+test.each([LOCKED, UNKNOWN] as const)(
   "a key waits for the work %j once, for five seconds",
   (work) => {
     const { carried, waits, follow, pass } = start();

@@ -117,13 +117,21 @@ test.each([{}, { answer: { isLeading: true } }])(
     ];
 
     await pass(9_999);
-    expect(view()).toEqual([true, false, false, 0, "unknown"]);
+    expect(view()).toEqual([true, false, false, 0, { attempts: new Map(), locks: undefined }]);
     await pass(1);
 
     expect(view()).toEqual([false, false, true, 1, { attempts: new Map(), locks: [] }]);
     expect([elsewhere.isAwaited(ID), elsewhere.awaitedStepMs]).toEqual([true, 0]);
   },
 );
+
+test("a listed attempt keeps its deployment in use while another node has not answered", async () => {
+  const { pass, told } = ask({ answer: { ...CARRYING, deployments: { [ID]: "dp_old" } } }, {});
+
+  await pass();
+
+  expect(told()).toEqual({ attempts: new Map([[ID, "dp_old"]]), locks: undefined });
+});
 
 test("a busy node that answers after 5 s keeps a step that the log lacks", async () => {
   const { elsewhere, peers, pass } = ask({});
