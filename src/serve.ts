@@ -69,6 +69,13 @@ const CLUSTER_REQUEST_TIMEOUT_MS = 30_000;
 const COMPILED_AFTER_MS = 5_000;
 const LATE_COLLECTION_MS = 30_000;
 
+/**
+ * These threads collect garbage, compile and compact. Where CPU is short, they would leave the
+ * event loop a sixth of the node's share, and a node that stands still for a second counts as down.
+ */
+const BACKGROUND_THREADS = ["V8Worker", "rocksdb:low"];
+const BACKGROUND_NICENESS = 10;
+
 type ExitCode = 0 | 1;
 
 /** A program that embeds the node in its own process, such as `stet dev`. */
@@ -208,6 +215,7 @@ function answerOtherSignals(logger: Logger, values: LocatedConfiguration["values
 
 function tuneReadyProcess(memoryScale: number): void {
   tuneV8();
+  operatingSystem.lowerThreadPriority(BACKGROUND_THREADS, BACKGROUND_NICENESS);
   backgroundScheduler.after(COMPILED_AFTER_MS, () => {
     withDefaultV8Flags(() => import.meta.keepCompiled?.("node"));
   });

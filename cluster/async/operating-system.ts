@@ -3,9 +3,9 @@
  * reads `/proc`, except the launcher, which chooses the Node binary that runs this code.
  */
 import { execFile, execFileSync } from "node:child_process";
-import { constants, openSync, readFileSync, writeFileSync } from "node:fs";
+import { constants, openSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { readdir, readFile, readlink } from "node:fs/promises";
-import { type } from "node:os";
+import { getPriority, setPriority, type } from "node:os";
 import process from "node:process";
 
 export interface OperatingSystem {
@@ -54,11 +54,14 @@ export interface OperatingSystem {
   volunteerForKill(): void;
   /** Asks the system to leave the memory of this process out of core dumps. */
   hideMemoryFromDumps(): void;
+  /** Adds to the nice value of this process's threads of these names, where threads have one. */
+  lowerThreadPriority(names: readonly string[], niceness: number): void;
 }
 
 /** Index of the start time among the fields that follow the name in `/proc/PID/stat`. */
 const START_TIME_FIELD = 19;
 const PROGRAM_MS_MAX = 10_000;
+const NICENESS_MAX = 19;
 
 /** Linux. Without a mounted `/proc` it still works, but provides less information. */
 export const LINUX: OperatingSystem = {
@@ -93,6 +96,15 @@ export const LINUX: OperatingSystem = {
   listeners: listenersFromProc,
   volunteerForKill: () => attempt(() => writeFileSync("/proc/self/oom_score_adj", "1000")),
   hideMemoryFromDumps: () => attempt(() => writeFileSync("/proc/self/coredump_filter", "0")),
+  lowerThreadPriority(names, niceness) {
+    const ids = (attempt(() => readdirSync("/proc/self/task")) ?? []).map(Number);
+    // The `/proc` of another PID namespace has ids that mean other processes in this one.
+    if (!ids.includes(process.pid)) return;
+    for (const id of ids) {
+      if (!names.includes(readText(`/proc/self/task/${id}/comm`).trim())) continue;
+      attempt(() => setPriority(id, Math.min(NICENESS_MAX, getPriority() + niceness)));
+    }
+  },
 };
 
 let shellFilesMax: number | undefined;
@@ -127,6 +139,7 @@ export const OTHER_UNIX: OperatingSystem = {
   listeners: listenersFromLsof,
   volunteerForKill: () => undefined,
   hideMemoryFromDumps: () => undefined,
+  lowerThreadPriority: () => undefined,
 };
 
 /**
