@@ -70,11 +70,11 @@ const COMPILED_AFTER_MS = 5_000;
 const LATE_COLLECTION_MS = 30_000;
 
 /**
- * These threads collect garbage, compile and compact. Where CPU is short, they would leave the
- * event loop a sixth of the node's share, and a node that stands still for a second counts as down.
+ * V8's four threads collect garbage and compile. Where CPU is short, they would leave the event
+ * loop a fifth of the node's share, and a node that stands still for a second counts as down.
+ * Compactions keep their priority, since writes and a stop can wait for them.
  */
-const BACKGROUND_THREADS = ["V8Worker", "rocksdb:low"];
-const BACKGROUND_NICENESS = 10;
+const V8_THREADS = { name: "V8Worker", niceness: 10 } as const;
 
 type ExitCode = 0 | 1;
 
@@ -215,7 +215,7 @@ function answerOtherSignals(logger: Logger, values: LocatedConfiguration["values
 
 function tuneReadyProcess(memoryScale: number): void {
   tuneV8();
-  operatingSystem.lowerThreadPriority(BACKGROUND_THREADS, BACKGROUND_NICENESS);
+  operatingSystem.lowerThreadPriority(V8_THREADS.name, V8_THREADS.niceness);
   backgroundScheduler.after(COMPILED_AFTER_MS, () => {
     withDefaultV8Flags(() => import.meta.keepCompiled?.("node"));
   });

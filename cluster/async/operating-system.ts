@@ -54,8 +54,8 @@ export interface OperatingSystem {
   volunteerForKill(): void;
   /** Asks the system to leave the memory of this process out of core dumps. */
   hideMemoryFromDumps(): void;
-  /** Adds to the nice value of this process's threads of these names, where threads have one. */
-  lowerThreadPriority(names: readonly string[], niceness: number): void;
+  /** Adds to the nice value of this process's threads of this name, where threads have one. */
+  lowerThreadPriority(name: string, niceness: number): void;
 }
 
 /** Index of the start time among the fields that follow the name in `/proc/PID/stat`. */
@@ -96,12 +96,12 @@ export const LINUX: OperatingSystem = {
   listeners: listenersFromProc,
   volunteerForKill: () => attempt(() => writeFileSync("/proc/self/oom_score_adj", "1000")),
   hideMemoryFromDumps: () => attempt(() => writeFileSync("/proc/self/coredump_filter", "0")),
-  lowerThreadPriority(names, niceness) {
+  lowerThreadPriority(name, niceness) {
     const ids = (attempt(() => readdirSync("/proc/self/task")) ?? []).map(Number);
     // The `/proc` of another PID namespace has ids that mean other processes in this one.
     if (!ids.includes(process.pid)) return;
     for (const id of ids) {
-      if (!names.includes(readText(`/proc/self/task/${id}/comm`).trim())) continue;
+      if (readText(`/proc/self/task/${id}/comm`).trim() !== name) continue;
       attempt(() => setPriority(id, Math.min(NICENESS_MAX, getPriority() + niceness)));
     }
   },

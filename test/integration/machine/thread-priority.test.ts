@@ -13,7 +13,7 @@ function listThreads(pid: number | undefined): string[] {
 }
 
 test.runIf(process.platform === "linux")(
-  "collections and compactions yield to the event loop, and writes do not",
+  "V8's threads yield to the event loop, and those of the store do not",
   async () => {
     const node = await NodeProcess.start();
     onTestFinished(() => node.dispose());
@@ -26,7 +26,7 @@ test.runIf(process.platform === "linux")(
         `V8Worker ${lower}`,
         `libuv-worker ${usual}`,
         `rocksdb:high ${usual}`,
-        `rocksdb:low ${lower}`,
+        `rocksdb:low ${usual}`,
       ]);
   },
 );

@@ -63,6 +63,7 @@ describe("the systemd unit", () => {
   test("allows what the engine of JavaScript needs", () => {
     expect(settings.has("MemoryDenyWriteExecute")).toBe(false);
     expect(settings.get("SystemCallFilter")).toBe("@system-service");
+    expect(settings.get("SystemCallErrorNumber")).toBe("EPERM");
   });
 });
 
