@@ -35,7 +35,7 @@ succeeded, failed, cancelled and killed. JSON and SQL also have the statuses of 
 
 In a terminal, tables wrap to fit its width. In a pipe or a file, each row is one line.
 
-Before a command asks about over ten invocations, it counts them by cause.
+Before asking about more than ten invocations, a command counts them by cause.
 
 ## In scripts
 
