@@ -101,8 +101,7 @@ export const LINUX: OperatingSystem = {
     // The `/proc` of another PID namespace has ids that mean other processes in this one.
     if (!ids.includes(process.pid)) return;
     for (const id of ids) {
-      if (readText(`/proc/self/task/${id}/comm`).trim() !== name) continue;
-      attempt(() => setPriority(id, Math.min(NICENESS_MAX, getPriority() + niceness)));
+      if (readText(`/proc/self/task/${id}/comm`).trim() === name) lowerPriority(id, niceness);
     }
   },
 };
@@ -157,6 +156,14 @@ const WINDOWS: OperatingSystem = {
  */
 export const operatingSystem: OperatingSystem =
   { Linux: LINUX, Windows_NT: WINDOWS }[type()] ?? OTHER_UNIX;
+
+/**
+ * Sets the nice value of a process or thread to this much above ours. Nothing happens if it has
+ * ended, or if the system does not allow the change.
+ */
+export function lowerPriority(id: number, niceness: number): void {
+  attempt(() => setPriority(id, Math.min(NICENESS_MAX, getPriority() + niceness)));
+}
 
 /** Parses the soft limit of open files from the contents of `/proc/self/limits`. */
 export function parseOpenFilesMax(limits: string): number | undefined {

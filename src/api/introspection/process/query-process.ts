@@ -1,9 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { getPriority, setPriority } from "node:os";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { operatingSystem } from "#async/operating-system";
+import { lowerPriority, operatingSystem } from "#async/operating-system";
 import type {
   FromQueryProcess,
   QueryProcessSettings,
@@ -58,10 +57,9 @@ export const QUERY_PROCESS_FLAGS = [
 const POOL_THREADS = 16;
 /**
  * The nice value that the query process adds. When CPU is short, each of its threads gets a third
- * of what a thread of the node gets.
+ * of what a thread of the node gets. Threads that start later inherit the value.
  */
 const NICENESS = 5;
-const NICENESS_MAX = 19;
 /** The number of characters that are kept from the end of the process's error output. */
 const DETAIL_LENGTH_MAX = 4_000;
 
@@ -101,7 +99,7 @@ export class QueryProcess {
     });
     // The child process must not keep the node's event loop alive.
     for (const handle of [child, errors, socket]) handle.unref();
-    lowerPriority(child.pid);
+    lowerPriority(child.pid, NICENESS);
   }
 
   post(message: ToQueryProcess): void {
@@ -141,17 +139,4 @@ function variablesFor(environment: ProcessEnvironment): ProcessEnvironment {
 function causeOf(printed: string): QueryProcessCrash["cause"] {
   if (/^watchdog: memory$|heap out of memory/m.test(printed)) return "memory";
   return /^watchdog: stalled$/m.test(printed) ? "stalled" : "failure";
-}
-
-/**
- * Lowers the priority of the process, so that calls get the CPU before SQL statements do. Threads
- * that start later inherit the priority.
- */
-function lowerPriority(processId: number): void {
-  try {
-    setPriority(processId, Math.min(NICENESS_MAX, getPriority() + NICENESS));
-  } catch {
-    // Ignore the failure: the process has already ended, or the system does not allow changing its
-    // priority.
-  }
 }
