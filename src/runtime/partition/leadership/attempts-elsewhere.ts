@@ -5,7 +5,10 @@ import type { LeaderServices } from "./leader-services.ts";
 
 /** The leader asks this often at first, when most attempts end, and less often later. */
 const POLL_MS = { early: 50, late: 250 } as const;
-/** Handlers that an earlier leader has abandoned get five seconds to end. This is a bit more. */
+/**
+ * Handlers that an earlier leader has abandoned get five seconds to end, from when it steps down.
+ * This is a bit more.
+ */
 const ABANDONED_MS = 6_000;
 /** A node that is silent for this long counts as lost, together with its attempts. */
 const SILENT_MS_MAX = 10_000;
@@ -39,6 +42,8 @@ export class AttemptsElsewhere {
   #ids: ReadonlySet<InvocationId> | undefined;
   /** The time since which each node has not said which attempts it has. */
   readonly #unansweredSinceMs = new Map<number, number>();
+  /** The time at which each node first answered that it does not lead. */
+  readonly #steppedDownMs = new Map<number, number>();
   /** The nodes that may still say which attempts they have, each with its `awaitedStepMs`. */
   #awaited: ReadonlyMap<number, number> = new Map();
   /** The node that has listed each carried attempt. */
@@ -96,14 +101,17 @@ export class AttemptsElsewhere {
     invoker.carried.setElsewhere(this.#partitionId, { attempts: new Map(), locks: undefined });
     while (!this.#isClosed) {
       const isSure = await this.#ask();
-      const waitedMs = clock.monotonicMs() - startMs;
+      const nowMs = clock.monotonicMs();
+      const waitedMs = nowMs - startMs;
       if (this.#isClosed) return;
       const answers = [...this.#answers.values()];
       const attempts = new Map(
         answers.flatMap(({ carried, deployments }) => carried.map((id) => [id, deployments?.[id]])),
       );
       if (isSure || this.#ids !== undefined || waitedMs >= FIRST_ANSWER_MS_MAX) {
-        const abandoned = waitedMs < ABANDONED_MS ? answers.flatMap(({ ids }) => ids) : [];
+        const abandoned = [...this.#answers].flatMap(([node, { ids }]) =>
+          nowMs - (this.#steppedDownMs.get(node) ?? startMs) < ABANDONED_MS ? ids : [],
+        );
         this.#ids = new Set([...attempts.keys(), ...abandoned]);
         const locks = answers.flatMap((answer) => answer.locks);
         const isOver = this.isEmpty && locks.length === 0 && this.#awaited.size === 0;
@@ -140,6 +148,7 @@ export class AttemptsElsewhere {
       for (const id of answer?.carried ?? []) this.#carriers.set(id, node);
       // A node that has just thawed lists its attempts only once it has stepped down.
       if (answer?.isLeading === false) {
+        if (!this.#steppedDownMs.has(node)) this.#steppedDownMs.set(node, nowMs);
         this.#unansweredSinceMs.delete(node);
         return;
       }

@@ -158,6 +158,21 @@ test.each([
   },
 );
 
+test.each([{ answer: { isLeading: true } }, {}])(
+  "the six seconds of an abandoned handler begin when its node steps down, after %j",
+  async (before) => {
+    const { elsewhere, peers, pass } = ask(before);
+    await pass(6_999);
+    peers[0] = { answer: { ids: [ID] } };
+    await pass(1);
+    expect([elsewhere.has(ID), elsewhere.has(OTHER)]).toEqual([true, false]);
+    await pass(5_999);
+    expect(elsewhere.has(ID)).toBe(true);
+    await pass(1);
+    expect(elsewhere.isEmpty).toBe(true);
+  },
+);
+
 test("an abandoned handler counts for six seconds, and a lock until it is free", async () => {
   const { elsewhere, peers, pass, told } = ask({ answer: { ids: [ID], locks: ["key"] } });
   await pass(5_999);
