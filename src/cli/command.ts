@@ -233,6 +233,11 @@ function isOperatorCommand({ options }: Command): boolean {
   return options.some(({ long }) => long === "--address");
 }
 
+/** Whether the command makes a change that is hard to undo, and so has a confirmation. */
+function asksFirst({ options }: Command): boolean {
+  return options.some(({ long, hidden }) => long === "--yes" && !hidden);
+}
+
 function createRun<O>(command: Command, environment: OperatorEnvironment): CommandRun<O> {
   const options = command.opts<O & CommonCommandOptions>();
   const { terminal, variables } = environment;
@@ -244,9 +249,12 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Comma
   let client: AdminClient | undefined;
   const openClient = (): AdminClient => {
     if (client !== undefined) return client;
-    const { admin: url, token } = resolveAdminAddress(options, variables, (text) =>
-      terminal.note(text),
-    );
+    const address = resolveAdminAddress(options, variables, (text) => terminal.note(text));
+    const { admin: url, token, mismatch } = address;
+    if (mismatch !== undefined) {
+      if (asksFirst(command)) throw usageError(mismatch);
+      terminal.note(`Warning: ${mismatch}`);
+    }
     client = new AdminClient({
       ...times(),
       url,

@@ -28,6 +28,8 @@ export interface AdminAddress {
   readonly environment: string;
   /** The configuration folder, which holds the saved logins and, by default, `config.toml`. */
   readonly folder: string;
+  /** Set if `--environment` does not name this server, so that the user may have meant another. */
+  readonly mismatch: string | undefined;
 }
 
 export type EnvironmentVariables = Readonly<Record<string, string | undefined>>;
@@ -56,17 +58,14 @@ export function resolveAdminAddress(
     (readOptional(join(folder, "environment"), { warn })?.trim() || LOCAL);
   const file = given["RESTATE_CLI_CONFIG"] ?? join(folder, "config.toml");
   const isNamed = given["RESTATE_CLI_CONFIG"] !== undefined;
-  const settings = readEnvironment(file, environment, { warn, isNamed });
+  const section = readEnvironment(file, environment, { warn, isNamed });
+  const settings = section ?? {};
   const { RESTATE_HOST: host, RESTATE_HOST_SCHEME: scheme = "http" } = given;
   const urlOf = (port: number) => (host === undefined ? undefined : `${scheme}://${host}:${port}`);
   const isLocal = environment === LOCAL;
   const fallback = (port: number) => (isLocal ? `http://localhost:${port}` : undefined);
-  const admin =
-    flags.admin ??
-    given["RESTATE_ADMIN_URL"] ??
-    urlOf(ADMIN_PORT) ??
-    settings.admin_base_url ??
-    fallback(ADMIN_PORT);
+  const ofEnvironment = settings.admin_base_url ?? fallback(ADMIN_PORT);
+  const admin = flags.admin ?? given["RESTATE_ADMIN_URL"] ?? urlOf(ADMIN_PORT) ?? ofEnvironment;
   if (admin === undefined) {
     throw usageError(
       `The environment "${environment}" has no address: ` +
@@ -83,8 +82,37 @@ export function resolveAdminAddress(
     given["RESTATE_AUTH_TOKEN"] ??
     settings.bearer_token ??
     findLogin(folder, admin)?.token;
+  const isKnown = section !== undefined || isLocal;
+  const mismatch = findMismatch(flags, admin, isKnown ? { url: ofEnvironment } : { file });
   // Trim the token, since a file saved on Windows leaves a carriage return after it.
-  return { admin, ingress: ingress ?? "", token: token?.trim(), environment, folder };
+  return { admin, ingress: ingress ?? "", token: token?.trim(), environment, folder, mismatch };
+}
+
+/**
+ * Says why `--environment` does not lead to the server in use. Variables override its address, and
+ * a negated filter word such as `-europe` is parsed as `-e urope`.
+ * @param section the environment's address, or the file that lacks the environment
+ */
+function findMismatch(
+  { environment, admin: flag }: AddressFlags,
+  admin: string,
+  section: { readonly url: string | undefined } | { readonly file: string },
+): string | undefined {
+  if (environment === undefined) return undefined;
+  if ("file" in section) {
+    return (
+      `-e names the environment "${environment}", which ${section.file} does not have. ` +
+      "Correct or remove it. If you meant a negated word, put -- between the options and the filter"
+    );
+  }
+  const [named, used] = [section.url ?? admin, admin].map((url) =>
+    LOCAL_ADMIN_URL.test(url) ? LOCAL : url.replace(/\/+$/, ""),
+  );
+  if (flag !== undefined || named === used) return undefined;
+  return (
+    `RESTATE_ADMIN_URL or RESTATE_HOST overrides the address of the environment "${environment}". ` +
+    "Unset that variable, also in .env, or choose the cluster with --admin"
+  );
 }
 
 /** Stands for the admin API in a list of targets. The other targets are addresses of node ports. */
@@ -152,11 +180,14 @@ interface ReadOptions {
   readonly isNamed?: boolean;
 }
 
-function readEnvironment(file: string, name: string, reading: ReadOptions): EnvironmentSettings {
+function readEnvironment(
+  file: string,
+  name: string,
+  reading: ReadOptions,
+): EnvironmentSettings | undefined {
   const text = readOptional(file, reading) ?? "";
   try {
-    const { [name]: settings = {} } = parseToml(text) as Record<string, EnvironmentSettings>;
-    return settings;
+    return (parseToml(text) as Record<string, EnvironmentSettings>)[name];
   } catch (error) {
     throw usageError(`${file} is not valid TOML: ${(error as Error).message}`);
   }
