@@ -60,10 +60,19 @@ export class StoredJournals {
     }
   }
 
-  /** Reads the entries of a journal's first row by a point lookup, which is cheaper than a scan. */
-  async firstRow(id: InvocationId): Promise<readonly JournalEntry[]> {
-    const row = await this.#reader.get(numberedInvocationKey(this.#prefixes.journal, id, 0));
-    return row === undefined ? [] : entriesIn(row);
+  /**
+   * Reads a journal of few entries by point lookups, which are cheaper than a scan. Resolves with
+   * undefined if it has more, or if the rows do not end at this length.
+   */
+  async fewRows(id: InvocationId, length = 0): Promise<readonly JournalRow[] | undefined> {
+    if (length === 0 || length > FIRST_ROWS) return undefined;
+    const keyOf = (_: unknown, at: number) => numberedInvocationKey(this.#prefixes.journal, id, at);
+    const values = await this.#reader.getMany(Array.from({ length }, keyOf));
+    const rows = values.flatMap((value, first) =>
+      value === undefined ? [] : { first, entries: entriesIn(value) },
+    );
+    const last = rows.at(-1);
+    return last !== undefined && last.first + last.entries.length === length ? rows : undefined;
   }
 
   /** Reads a short journal that is stored in the row of its ended invocation. */

@@ -40,7 +40,9 @@ export class InvocationRows implements InvocationTable {
     this.#statuses = tables.add(new RowTable(format, reader, undo));
     this.journals = new JournalRows(context, observers, (id) => {
       const status = this.getIfStored(id);
-      return status?.kind === "invoked" && status.journal.length === 1;
+      const hasStarted =
+        status?.kind === "invoked" || status?.kind === "suspended" || status?.kind === "paused";
+      return hasStarted ? status.journal.length : undefined;
     });
     this.#metadata = context.metadata;
     this.#observers = observers;

@@ -17,14 +17,14 @@ export class JournalRows extends JournalTable implements JournalTables {
   constructor(
     context: TableContext,
     observers: RecordObservers,
-    hasInputAlone: (id: InvocationId) => boolean,
+    lengthOf: (id: InvocationId) => number | undefined,
   ) {
     const { partitionId, reader, budgets, undo, tables } = context;
     super(tablePrefixes(partitionId), {
       reader,
       undo,
       assert: rowAssertion(partitionId, "journal"),
-      hasInputAlone,
+      lengthOf,
       budget: budgets.journals,
       entriesBudget: budgets.entries,
       pieceBytes: budgets.journalPieceBytes,

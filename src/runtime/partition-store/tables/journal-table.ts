@@ -82,7 +82,7 @@ export class JournalTable {
   readonly #pieceBytes: number;
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
-  readonly #hasInputAlone: (id: InvocationId) => boolean;
+  readonly #lengthOf: (id: InvocationId) => number | undefined;
   readonly #cache: WriteBehindCache<CachedJournal>;
   readonly #earlier: GenerationalCache<EarlierEntries>;
   readonly #selections: GenerationalCache<StoredSelection>;
@@ -108,7 +108,7 @@ export class JournalTable {
     this.#pieceBytes = options.pieceBytes;
     this.#undo = undo;
     this.#assert = assert;
-    this.#hasInputAlone = options.hasInputAlone;
+    this.#lengthOf = options.lengthOf;
     this.#cache = new WriteBehindCache(budget, assert);
     this.#earlier = new GenerationalCache(entriesBudget, ({ weight }) => weight);
     this.#selections = new GenerationalCache(
@@ -326,9 +326,7 @@ export class JournalTable {
       this.#cache.add(journal);
       return;
     }
-    // An invocation that has not started has only its input in the journal.
-    const input = this.#hasInputAlone(id) ? await this.#stored.firstRow(id) : [];
-    const rows = input.length === 1 ? [{ first: 0, entries: input }] : this.#stored.rows(id);
+    const rows = (await this.#stored.fewRows(id, this.#lengthOf(id))) ?? this.#stored.rows(id);
     let kept: JournalEntry[] = [];
     for await (const { first, entries } of rows) {
       if (load.isOvertaken) return;
@@ -497,8 +495,8 @@ export interface JournalTableOptions {
   readonly reader: KeyValueReader;
   readonly undo: UndoLog;
   readonly assert: RowAssertion;
-  /** True if the status of an invocation is in memory, and says that its journal has one entry. */
-  readonly hasInputAlone: (id: InvocationId) => boolean;
+  /** Returns the length of a started invocation's journal, if its status is in memory. */
+  readonly lengthOf: (id: InvocationId) => number | undefined;
   /** The cache budget for the data needed to append to journals, such as their notifications. */
   readonly budget: CacheBudget;
   /** The budget for entries that are already written. */

@@ -182,6 +182,33 @@ test("a call that has waited in the store gets its input without a scan", async 
   expect([engine.scans - scans, engine.rowsRead - rowsRead]).toEqual([0, 2]);
 });
 
+test.each([
+  [1, 0],
+  [3, 0],
+  [4, 2],
+])("a call that wakes after %i steps gets its journal with %i scans", async (steps, expected) => {
+  const engine = new CountingEngine();
+  const partition = await TestPartition.open(CRAMPED, engine);
+  await partition.apply(invoke(id));
+  await partition.attempt(id, PIN);
+  for (let step = 1; step <= steps; step++) {
+    await partition.attempt(id, run(step));
+    await partition.flush();
+    await partition.attempt(id, runResult(step, "result"));
+    if (steps > 1) await partition.flush();
+  }
+  const entries = await partition.entries(id);
+  await forget(partition);
+  const { scans } = engine;
+
+  const read = await partition.read((state) => {
+    return state.invocations.get(id) && state.journals.view(id).entries;
+  });
+
+  expect([read, engine.scans - scans]).toEqual([entries, expected]);
+  expect(read).toHaveLength(1 + 2 * steps);
+});
+
 // A budget may be lowered, but never raised.
 test.each<[string, boolean, AttemptEvent[], number]>([
   ["a plain call", false, [], 2],
