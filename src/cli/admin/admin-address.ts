@@ -110,8 +110,8 @@ function findMismatch(
   );
   if (flag !== undefined || named === used) return undefined;
   return (
-    `RESTATE_ADMIN_URL or RESTATE_HOST overrides the address of the environment "${environment}". ` +
-    "Unset that variable, also in .env, or choose the cluster with --admin"
+    "RESTATE_ADMIN_URL or RESTATE_HOST overrides the address of the environment " +
+    `"${environment}". Unset that variable, also in .env, or choose the cluster with --admin`
   );
 }
 

@@ -12,11 +12,11 @@ Restate's \`restate\` have the same names and flags here, except \`cloud\`, \`ex
 
 ## Which cluster
 
-Commands use the admin API of a node, at the first of these addresses that is set:
+Commands use a node's admin API, at the first of these addresses:
 
-1. \`--admin\`, or \`-e staging\` for the section \`[staging]\` of
-   \`~/.config/restate/config.toml\`, with \`admin_base_url\` and \`bearer_token\`
-2. \`RESTATE_ADMIN_URL\`, or \`RESTATE_HOST\`
+1. \`--admin\`, \`RESTATE_ADMIN_URL\` or \`RESTATE_HOST\`
+2. \`-e staging\`, for \`admin_base_url\` and \`bearer_token\` under \`[staging]\` in
+   \`~/.config/restate/config.toml\`. Commands that ask first fail if a variable overrides it
 3. \`http://localhost:9070\`
 
 Commands for nodes and their data (\`cluster\`, \`nodes\`, \`partitions\`, \`logs\`,
@@ -43,8 +43,8 @@ Before asking about more than ten invocations, a command counts them by cause.
 errors go to the standard error, errors as JSON too.
 
 Commands that change something ask first, unless the change is easy to undo, as with
-\`nodes drain\`. \`--yes\` skips the question; every command accepts it. The variable \`CI\` skips
-it as well, except for commands for nodes and their data. Without a terminal, \`cluster resume\`,
+\`nodes drain\`. \`--yes\` skips the question; every command accepts it. Any value in \`CI\` skips
+it too, except for commands for nodes and their data. Without a terminal, \`cluster resume\`,
 \`cluster finish-upgrade\` and \`schedules\` continue without asking, except \`schedules delete\`;
 the others end. \`--dry-run\` only shows what would happen, where a command has it.
 
