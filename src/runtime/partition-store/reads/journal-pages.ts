@@ -1,5 +1,5 @@
 import { decode } from "#base/wire-codec";
-import type { InvocationId, JournalEntry } from "#core/model/index";
+import type { InvocationId, JournalEntry, JournalPosition } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import type { KeyValueReader } from "#engine";
 import {
@@ -61,11 +61,13 @@ export class StoredJournals {
   }
 
   /**
-   * Reads a journal of few entries by point lookups, which are cheaper than a scan. Resolves with
-   * undefined if it has more, or if the rows do not end at this length.
+   * Reads a journal that fits into a first page by point lookups, which are cheaper than a scan.
+   * Resolves with undefined if it is larger, or if the rows do not end at the expected length.
    */
-  async fewRows(id: InvocationId, length = 0): Promise<readonly JournalRow[] | undefined> {
-    if (length === 0 || length > FIRST_ROWS) return undefined;
+  async fewRows(id: InvocationId, size?: JournalPosition): Promise<JournalRow[] | undefined> {
+    const { length = 0, bytes = Number.POSITIVE_INFINITY } = size ?? {};
+    const isSmall = length === 1 || (length > 1 && length <= FIRST_ROWS && bytes <= PAGE_BYTES);
+    if (!isSmall) return undefined;
     const keyOf = (_: unknown, at: number) => numberedInvocationKey(this.#prefixes.journal, id, at);
     const values = await this.#reader.getMany(Array.from({ length }, keyOf));
     const rows = values.flatMap((value, first) =>

@@ -42,7 +42,7 @@ export class InvocationRows implements InvocationTable {
       const status = this.getIfStored(id);
       const hasStarted =
         status?.kind === "invoked" || status?.kind === "suspended" || status?.kind === "paused";
-      return hasStarted ? status.journal.length : undefined;
+      return hasStarted ? status.journal : undefined;
     });
     this.#metadata = context.metadata;
     this.#observers = observers;

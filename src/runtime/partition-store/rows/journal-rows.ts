@@ -1,4 +1,4 @@
-import type { InvocationId, JournalEntry } from "#core/model/index";
+import type { InvocationId, JournalEntry, JournalPosition } from "#core/model/index";
 import type { JournalTables, StoredEvent } from "#core/state-machine/index";
 import { tablePrefixes } from "../keys.ts";
 import { PolicyPauseCounter } from "../reads/policy-pauses.ts";
@@ -17,14 +17,14 @@ export class JournalRows extends JournalTable implements JournalTables {
   constructor(
     context: TableContext,
     observers: RecordObservers,
-    lengthOf: (id: InvocationId) => number | undefined,
+    sizeOf: (id: InvocationId) => JournalPosition | undefined,
   ) {
     const { partitionId, reader, budgets, undo, tables } = context;
     super(tablePrefixes(partitionId), {
       reader,
       undo,
       assert: rowAssertion(partitionId, "journal"),
-      lengthOf,
+      sizeOf,
       budget: budgets.journals,
       entriesBudget: budgets.entries,
       pieceBytes: budgets.journalPieceBytes,

@@ -1,7 +1,7 @@
 import { ByteWriter } from "#base/byte-writer";
 import { compactBytes } from "#base/copy-bytes";
 import { encodeToSharedChunk } from "#base/wire-codec";
-import type { InvocationId, JournalEntry } from "#core/model/index";
+import type { InvocationId, JournalEntry, JournalPosition } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
   type JournalIndex,
@@ -82,7 +82,7 @@ export class JournalTable {
   readonly #pieceBytes: number;
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
-  readonly #lengthOf: (id: InvocationId) => number | undefined;
+  readonly #sizeOf: (id: InvocationId) => JournalPosition | undefined;
   readonly #cache: WriteBehindCache<CachedJournal>;
   readonly #earlier: GenerationalCache<EarlierEntries>;
   readonly #selections: GenerationalCache<StoredSelection>;
@@ -108,7 +108,7 @@ export class JournalTable {
     this.#pieceBytes = options.pieceBytes;
     this.#undo = undo;
     this.#assert = assert;
-    this.#lengthOf = options.lengthOf;
+    this.#sizeOf = options.sizeOf;
     this.#cache = new WriteBehindCache(budget, assert);
     this.#earlier = new GenerationalCache(entriesBudget, ({ weight }) => weight);
     this.#selections = new GenerationalCache(
@@ -326,7 +326,7 @@ export class JournalTable {
       this.#cache.add(journal);
       return;
     }
-    const rows = (await this.#stored.fewRows(id, this.#lengthOf(id))) ?? this.#stored.rows(id);
+    const rows = (await this.#stored.fewRows(id, this.#sizeOf(id))) ?? this.#stored.rows(id);
     let kept: JournalEntry[] = [];
     for await (const { first, entries } of rows) {
       if (load.isOvertaken) return;
@@ -495,8 +495,8 @@ export interface JournalTableOptions {
   readonly reader: KeyValueReader;
   readonly undo: UndoLog;
   readonly assert: RowAssertion;
-  /** Returns the length of a started invocation's journal, if its status is in memory. */
-  readonly lengthOf: (id: InvocationId) => number | undefined;
+  /** Returns the size of a started invocation's journal, if its status is in memory. */
+  readonly sizeOf: (id: InvocationId) => JournalPosition | undefined;
   /** The cache budget for the data needed to append to journals, such as their notifications. */
   readonly budget: CacheBudget;
   /** The budget for entries that are already written. */

@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import type { AttemptEvent, InvocationId } from "#core/model/index";
 import { CountingEngine } from "#fixtures/counting-engine";
+import { WAIT_RULE } from "#fixtures/limit-partitions";
 import { CRAMPED, ROOMY, TestPartition } from "#fixtures/partition";
 import {
   bytes,
@@ -183,18 +184,21 @@ test("a call that has waited in the store gets its input without a scan", async 
 });
 
 test.each([
-  [1, 0],
-  [3, 0],
-  [4, 2],
-])("a call that wakes after %i steps gets its journal with %i scans", async (steps, expected) => {
+  [1, 10, 0],
+  [3, 10, 0],
+  [4, 10, 2],
+  [1, 300_000, 1],
+])("a call that wakes after %i steps of %i bytes needs %i scans", async (steps, size, expected) => {
   const engine = new CountingEngine();
   const partition = await TestPartition.open(CRAMPED, engine);
+  // A journal counts its bytes once the partition has this rule.
+  await partition.apply({ kind: "update-rules", rules: [WAIT_RULE] });
   await partition.apply(invoke(id));
   await partition.attempt(id, PIN);
   for (let step = 1; step <= steps; step++) {
     await partition.attempt(id, run(step));
     await partition.flush();
-    await partition.attempt(id, runResult(step, "result"));
+    await partition.attempt(id, runResult(step, "x".repeat(size)));
     if (steps > 1) await partition.flush();
   }
   const entries = await partition.entries(id);
