@@ -4,6 +4,7 @@
  */
 import { Command, Option } from "commander";
 import {
+  type AddressFlags,
   findOperatorTargets,
   resolveAdminAddress,
   type TargetFlags,
@@ -115,7 +116,12 @@ export function commandGroup(
 }
 
 function connectedCommand(name: string, description: string): Command {
-  return new Command(name)
+  const command = new Command(name);
+  command.on("option:environment", (environment: string) => {
+    const { allEnvironments = [] } = command.opts<AddressFlags>();
+    command.setOptionValue("allEnvironments", [...allEnvironments, environment]);
+  });
+  return command
     .description(description)
     .option("--admin <url>", "admin API of a node (also RESTATE_ADMIN_URL)")
     .option(
@@ -254,6 +260,9 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Comma
     if (mismatch !== undefined) {
       if (asksFirst(command)) throw usageError(mismatch);
       terminal.note(`Warning: ${mismatch}`);
+    }
+    if (options.address !== undefined && (options.admin ?? options.environment) !== undefined) {
+      terminal.note("Warning: beside -e or --admin, the command ignores --address");
     }
     client = new AdminClient({
       ...times(),

@@ -17,6 +17,8 @@ export interface AddressFlags {
   readonly admin?: string;
   readonly authToken?: string;
   readonly environment?: string;
+  /** The value of each `-e`. The last one is `environment`. */
+  readonly allEnvironments?: readonly string[];
 }
 
 /** The URLs of a server, and the token to authenticate with. */
@@ -42,7 +44,7 @@ const INGRESS_PORT = 8_080;
 
 /**
  * Finds the server as Restate's CLI does, so that existing configurations keep working.
- * @param warn receives a warning for each unreadable file, which may have named another server
+ * @param warn receives a warning for each file or variable that may have named another server
  * @throws OperatorError if the selected environment has no address
  */
 export function resolveAdminAddress(
@@ -58,8 +60,9 @@ export function resolveAdminAddress(
     (readOptional(join(folder, "environment"), { warn })?.trim() || LOCAL);
   const file = given["RESTATE_CLI_CONFIG"] ?? join(folder, "config.toml");
   const isNamed = given["RESTATE_CLI_CONFIG"] !== undefined;
-  const section = readEnvironment(file, environment, { warn, isNamed });
-  const settings = section ?? {};
+  const sections = readSections(file, { warn, isNamed });
+  const settings = sections[environment] ?? {};
+  const unknown = findUnknown(flags, sections, file);
   const { RESTATE_HOST: host, RESTATE_HOST_SCHEME: scheme = "http" } = given;
   const urlOf = (port: number) => (host === undefined ? undefined : `${scheme}://${host}:${port}`);
   const isLocal = environment === LOCAL;
@@ -68,8 +71,9 @@ export function resolveAdminAddress(
   const admin = flags.admin ?? given["RESTATE_ADMIN_URL"] ?? urlOf(ADMIN_PORT) ?? ofEnvironment;
   if (admin === undefined) {
     throw usageError(
-      `The environment "${environment}" has no address: ` +
-        `add admin_base_url under [${environment}] in ${file}, or set RESTATE_ADMIN_URL`,
+      unknown ??
+        `The environment "${environment}" has no address: ` +
+          `add admin_base_url under [${environment}] in ${file}, or set RESTATE_ADMIN_URL`,
     );
   }
   const ingress =
@@ -82,36 +86,31 @@ export function resolveAdminAddress(
     given["RESTATE_AUTH_TOKEN"] ??
     settings.bearer_token ??
     findLogin(folder, admin)?.token;
-  const isKnown = section !== undefined || isLocal;
-  const mismatch = findMismatch(flags, admin, isKnown ? { url: ofEnvironment } : { file });
+  const override = flags.admin === undefined && findOverride(environment, ofEnvironment, admin);
+  const isFlagged = flags.environment !== undefined;
+  if (override && !isFlagged && given["RESTATE_ENVIRONMENT"] !== undefined) warn(override);
+  const mismatch = unknown ?? ((isFlagged && override) || undefined);
   // Trim the token, since a file saved on Windows leaves a carriage return after it.
   return { admin, ingress: ingress ?? "", token: token?.trim(), environment, folder, mismatch };
 }
 
-/**
- * Says why `--environment` does not lead to the server in use. Variables override its address, and
- * a negated filter word such as `-europe` is parsed as `-e urope`.
- * @param section the environment's address, or the file that lacks the environment
- */
-function findMismatch(
-  { environment, admin: flag }: AddressFlags,
-  admin: string,
-  section: { readonly url: string | undefined } | { readonly file: string },
-): string | undefined {
-  if (environment === undefined) return undefined;
-  if ("file" in section) {
-    return (
-      `-e names the environment "${environment}", which ${section.file} does not have. ` +
-      "Correct or remove it. If you meant a negated word, put -- between the options and the filter"
-    );
-  }
-  const [named, used] = [section.url ?? admin, admin].map((url) =>
-    LOCAL_ADMIN_URL.test(url) ? LOCAL : url.replace(/\/+$/, ""),
-  );
-  if (flag !== undefined || named === used) return undefined;
+/** Describes an `-e` that names no section. A negated word such as `-europe` is parsed as one. */
+function findUnknown(flags: AddressFlags, sections: Sections, file: string): string | undefined {
+  const name = flags.allEnvironments?.find((each) => each !== LOCAL && !(each in sections));
+  if (name === undefined) return undefined;
   return (
-    "RESTATE_ADMIN_URL or RESTATE_HOST overrides the address of the environment " +
-    `"${environment}". Unset that variable, also in .env, or choose the cluster with --admin`
+    `-e names the environment "${name}", which ${file} does not have. ` +
+    "Correct or remove it. If you meant a negated word, put -- between the options and the filter"
+  );
+}
+
+/** Describes the conflict if the address in use is not the environment's own. */
+function findOverride(name: string, own: string | undefined, used: string): string | undefined {
+  const normalize = (url: string) => (LOCAL_ADMIN_URL.test(url) ? LOCAL : url.replace(/\/+$/, ""));
+  if (own === undefined || normalize(own) === normalize(used)) return undefined;
+  return (
+    `RESTATE_ADMIN_URL or RESTATE_HOST overrides the address of the environment "${name}". ` +
+    "Unset that variable, also in .env, or choose the cluster with --admin"
   );
 }
 
@@ -174,20 +173,18 @@ interface EnvironmentSettings {
   readonly bearer_token?: string;
 }
 
+type Sections = Readonly<Record<string, EnvironmentSettings>>;
+
 interface ReadOptions {
   readonly warn: Warn;
   /** True if the user has named the file, so that a missing file causes a warning. */
   readonly isNamed?: boolean;
 }
 
-function readEnvironment(
-  file: string,
-  name: string,
-  reading: ReadOptions,
-): EnvironmentSettings | undefined {
+function readSections(file: string, reading: ReadOptions): Sections {
   const text = readOptional(file, reading) ?? "";
   try {
-    return (parseToml(text) as Record<string, EnvironmentSettings>)[name];
+    return parseToml(text) as Sections;
   } catch (error) {
     throw usageError(`${file} is not valid TOML: ${(error as Error).message}`);
   }

@@ -9,7 +9,7 @@ import { startAdmin } from "./fake-admin.ts";
 const OVERRIDDEN = "RESTATE_ADMIN_URL or RESTATE_HOST overrides the address of the environment";
 
 /** Runs a command while the variable names a server, and the configuration has three sections. */
-async function run(words: string) {
+async function run(words: string, more = {}) {
   const admin = await startAdmin({ "GET /": { services: [], deployments: [] } });
   const folder = mkdtempSync(join(tmpdir(), "stet-cli-"));
   onTestFinished(() => {
@@ -23,7 +23,8 @@ async function run(words: string) {
   ];
   writeFileSync(join(folder, "config.toml"), sections.join("\n"));
   const variables = { RESTATE_ADMIN_URL: admin.url, RESTATE_CLI_CONFIG_HOME: folder };
-  return { ...(await admin.run(words.replace("URL", admin.url), variables)), asked: admin.asked };
+  const outcome = await admin.run(words.replace("URL", admin.url), { ...variables, ...more });
+  return { ...outcome, asked: admin.asked };
 }
 
 test.each([
@@ -32,6 +33,7 @@ test.each([
   ["nodes remove n2 -e staging --yes", `${OVERRIDDEN} "staging"`],
   ["invocations kill service:Shop -e stagign --yes", 'the environment "stagign", which'],
   ["invocations kill service:Shop -europe --yes", "put -- between the options and the filter"],
+  ["invocations kill service:Shop -europe -e same --yes", 'the environment "urope", which'],
   ["invocations kill service:Shop -yellow", 'the environment "llow", which'],
   ["invocations purge ended -ended-sinse:1h --admin URL -y", '"nded-sinse:1h", which'],
 ])("%s sends no request", async (words, problem) => {
@@ -41,7 +43,7 @@ test.each([
   expect([exitCode, asked]).toEqual([2, []]);
 });
 
-test.each(["", "-e same", "-etoken", "-e staging --admin URL"])(
+test.each(["", "-e same", "-etoken", "-e staging -e same", "-e staging --admin URL"])(
   "a change with the options '%s' reaches the server",
   async (options) => {
     const { noted, asked } = await run(`invocations kill service:Shop --yes ${options}`.trim());
@@ -56,6 +58,22 @@ test("a command that only reads still follows the variable, and warns", async ()
 
   expect(noted).toContain(`Warning: ${OVERRIDDEN} "staging"`);
   expect(exitCode).toBe(0);
+});
+
+test("without any address, a negated word gets the same advice", async () => {
+  const { noted } = await run("invocations kill Shop -europe -y", { RESTATE_ADMIN_URL: "" });
+
+  expect(noted).toContain("put -- between the options and the filter");
+});
+
+test.each([
+  ["invocations kill service:Shop -y", { RESTATE_ENVIRONMENT: "staging" }, OVERRIDDEN],
+  ["nodes remove n2 -e same --address http://drill.invalid -y", {}, "ignores --address"],
+])("%s with %j warns, and goes on as in earlier releases", async (words, variables, warning) => {
+  const { noted, asked } = await run(words, variables);
+
+  expect(noted).toContain(warning);
+  expect(asked).not.toEqual([]);
 });
 
 test("the local environment is the same under each of its addresses", () => {
