@@ -48,7 +48,7 @@ test.each(["", "-e same", "-etoken", "-e staging -e same", "-e staging --admin U
   async (options) => {
     const { noted, asked } = await run(`invocations kill service:Shop --yes ${options}`.trim());
 
-    expect(noted).not.toContain("environment");
+    expect(noted).not.toMatch(/environment|--address/);
     expect(asked).not.toEqual([]);
   },
 );
@@ -74,6 +74,12 @@ test.each([
 
   expect(noted).toContain(warning);
   expect(asked).not.toEqual([]);
+});
+
+test("RESTATE_ENVIRONMENT causes no warning if it names the server in use", async () => {
+  const { noted } = await run("services list", { RESTATE_ENVIRONMENT: "same" });
+
+  expect(noted).not.toMatch(/environment|undefined/);
 });
 
 test("the local environment is the same under each of its addresses", () => {

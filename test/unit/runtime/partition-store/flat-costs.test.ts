@@ -17,6 +17,7 @@ import {
   requestId,
   run,
   runResult,
+  suspend,
 } from "#fixtures/partition-commands";
 
 const OBJECT = "/Object/k";
@@ -201,6 +202,8 @@ test.each([
     await partition.attempt(id, runResult(step, "x".repeat(size)));
     if (steps > 1) await partition.flush();
   }
+  await partition.attempt(id, suspend());
+  expect(await partition.read((state) => state.invocations.get(id)?.kind)).toBe("suspended");
   const entries = await partition.entries(id);
   await forget(partition);
   const { scans } = engine;
