@@ -114,7 +114,8 @@ export class RequestHandler {
     const { metrics, answers } = this.#options;
     if (exchange.method === "OPTIONS") {
       exchange.respond(preflightResponse(exchange.headers));
-    } else if (answers.isExceeded) {
+    } else if (exchange.method === "GET" && answers.isExceeded) {
+      // Only a read gets a large answer. A refused heartbeat or append could repeat a step.
       metrics.onRequestRateLimited();
       exchange.respond(
         withCorsHeaders(buildRefusalResponse(exchange, overloadedError()), exchange.headers),

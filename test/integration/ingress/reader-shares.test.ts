@@ -45,14 +45,14 @@ async function open(limits: Partial<IngressLimits>, more = {}, readersMax = 1_00
   const streams: IngressStreamOptions = {
     service: {
       read,
-      write: () => Promise.reject(),
+      write: async () => ({ kind: "done", end: { position: 2, hash: 2 } }) as never,
       begin: () => Promise.reject(),
       partitionOf: () => 0,
     },
     signingKeys: keys,
     authorizer: new Authorizer({ ...common, isProtected: () => true, authenticators: [] }),
     scheduler: backgroundScheduler,
-    ...{ attempts: { deliver: async () => [] }, drafts: { noteAppend: () => false } },
+    ...{ attempts: { deliver: async () => ["running"] }, drafts: { noteAppend: () => false } },
     ...{ appendBytesMax: 1_024, readersMax, longPollMs: 600_000 },
     metrics: { onAppended() {}, onRefused() {}, onReaders() {}, onFeeds() {} },
   };
@@ -79,6 +79,7 @@ async function open(limits: Partial<IngressLimits>, more = {}, readersMax = 1_00
   const link = `/stet.links/${keys.sign({ ...grant, expiresAtMs })}/resolve`;
   return {
     ...{ port, pathOf, ask },
+    draft: keys.sign({ kind: "draft", scope: "beta", name: "chat", draft: "1" } as never),
     openLink: async () => (await ask(link)).status,
     /** Follows each stream, named as `scope/name`, over a connection of its own. */
     async follow(...names: string[]) {
@@ -146,6 +147,29 @@ test.each([
 
   const other = await fetch(`http://127.0.0.1:${port}${pathOf("beta", "chat", "offset=-1")}`);
   expect([await openLink(), other.status, await other.text()]).toEqual(["200", 200, TEXT]);
+});
+
+test("results that a caller does not read stop neither heartbeats nor appends", async () => {
+  const { pathOf, draft } = await open({ answersBytesMax: 200_000 });
+  const url = `http://127.0.0.1:${node.port}`;
+  const session = connect(url, { settings: { initialWindowSize: 0 } }).on("error", () => undefined);
+  clients.push(session);
+  await once(session, "localSettings");
+  const json = { "content-type": "application/json" };
+  const call = session.request({ ":method": "POST", ":path": "/Echo/echo", ...json });
+  await once(call.on("error", () => undefined).end(JSON.stringify(TEXT.repeat(3))), "response");
+  const post = (path: string, headers: Record<string, string>, body = "") =>
+    fetch(url + path, { method: "POST", headers, body }).then(({ status }) => status);
+
+  expect({
+    heartbeat: await post("/stet.heartbeat", {
+      "stet-heartbeat": "A".repeat(32),
+      "x-restate-invocation-id": node.partitions.lastInvocation.id,
+    }),
+    append: await post(`/stet.streams/@beta/chat?token=${draft}`, json, '"word"'),
+    read: (await fetch(url + pathOf("beta", "chat", "offset=-1"))).status,
+    call: await post("/Echo/echo", json, "1"),
+  }).toEqual({ heartbeat: 204, append: 204, read: 429, call: 429 });
 });
 
 test("a long poll keeps no body, which would take the room of others' bodies", async () => {
