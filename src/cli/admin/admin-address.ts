@@ -86,10 +86,12 @@ export function resolveAdminAddress(
     given["RESTATE_AUTH_TOKEN"] ??
     settings.bearer_token ??
     findLogin(folder, admin)?.token;
-  const override = flags.admin === undefined && findOverride(environment, ofEnvironment, admin);
+  const override =
+    flags.admin === undefined ? findOverride(environment, ofEnvironment, admin) : undefined;
   const isFlagged = flags.environment !== undefined;
-  if (override && !isFlagged && given["RESTATE_ENVIRONMENT"] !== undefined) warn(override);
-  const mismatch = unknown ?? ((isFlagged && override) || undefined);
+  const isChosenByVariable = !isFlagged && given["RESTATE_ENVIRONMENT"] !== undefined;
+  if (override !== undefined && isChosenByVariable) warn(override);
+  const mismatch = unknown ?? (isFlagged ? override : undefined);
   // Trim the token, since a file saved on Windows leaves a carriage return after it.
   return { admin, ingress: ingress ?? "", token: token?.trim(), environment, folder, mismatch };
 }

@@ -76,10 +76,19 @@ test.each([
   expect(asked).not.toEqual([]);
 });
 
-test("RESTATE_ENVIRONMENT causes no warning if it names the server in use", async () => {
-  const { noted } = await run("services list", { RESTATE_ENVIRONMENT: "same" });
+test.each([
+  [{}, { RESTATE_ENVIRONMENT: "local" }, 1],
+  [{}, {}, 0],
+  [{}, { RESTATE_ENVIRONMENT: "local", RESTATE_ADMIN_URL: "http://localhost:9070" }, 0],
+  [{ environment: "local" }, { RESTATE_ENVIRONMENT: "local" }, 0],
+  [{ admin: "http://drill.invalid" }, { RESTATE_ENVIRONMENT: "local" }, 0],
+])("with the flags %j and the variables %j, there are %i warnings", (flags, more, count) => {
+  const variables = { RESTATE_ADMIN_URL: "http://other.invalid", RESTATE_CLI_CONFIG_HOME: "none" };
+  const warnings: string[] = [];
 
-  expect(noted).not.toMatch(/environment|undefined/);
+  resolveAdminAddress(flags, { ...variables, ...more }, (text) => warnings.push(text));
+
+  expect(warnings).toEqual(Array(count).fill(expect.stringContaining(OVERRIDDEN)));
 });
 
 test("the local environment is the same under each of its addresses", () => {
