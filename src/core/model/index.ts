@@ -147,7 +147,7 @@ export type {
   StartedInvocationFields,
   SuspendedStatus,
 } from "./invocation-status.ts";
-export { journalSizeOf, resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
+export { isStarted, journalSizeOf, resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
 export type { HandlerType, InvocationTarget, ServiceType } from "./invocation-target.ts";
 export {
   formatTarget,

@@ -305,3 +305,10 @@ export function journalSizeOf(status: InvocationStatus): JournalSize {
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   return resumed?.journal ?? { length: 1, bytes: status.metadata.inputBytes };
 }
+
+/** True if the invocation has started, and has neither ended nor gone back into a queue. */
+export function isStarted(
+  status: InvocationStatus,
+): status is InvokedStatus | SuspendedStatus | PausedStatus {
+  return status.kind === "invoked" || status.kind === "suspended" || status.kind === "paused";
+}

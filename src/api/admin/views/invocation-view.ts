@@ -18,6 +18,7 @@ import {
   type InvocationId,
   type InvocationMetadata,
   type InvocationStatus,
+  isStarted,
   journalSizeOf,
   resultExpiresAtMs,
   serviceInstanceKeyOf,
@@ -292,9 +293,8 @@ function pinOf(status: InvocationStatus): DeploymentPin | undefined {
   return started !== undefined && "pin" in started ? started.pin : undefined;
 }
 
-function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: InvocationStatus) {
-  const hasBegun = kind === "invoked" || kind === "suspended" || kind === "paused";
-  return hasBegun && state.journals.index(id).notifications.has(-CANCEL_SIGNAL);
+function isBeingCancelled(state: PartitionState, id: InvocationId, status: InvocationStatus) {
+  return isStarted(status) && state.journals.index(id).notifications.has(-CANCEL_SIGNAL);
 }
 
 /**

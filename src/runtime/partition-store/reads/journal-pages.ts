@@ -1,5 +1,5 @@
 import { decode } from "#base/wire-codec";
-import type { InvocationId, JournalEntry, JournalPosition } from "#core/model/index";
+import type { InvocationId, JournalEntry, JournalSize } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import type { KeyValueReader } from "#engine";
 import {
@@ -64,7 +64,7 @@ export class StoredJournals {
    * Reads a journal that fits into a first page by point lookups, which are cheaper than a scan.
    * Resolves with undefined if it is larger, or if the rows do not end at the expected length.
    */
-  async fewRows(id: InvocationId, size?: JournalPosition): Promise<JournalRow[] | undefined> {
+  async fewRows(id: InvocationId, size?: JournalSize): Promise<JournalRow[] | undefined> {
     const { length = 0, bytes = Number.POSITIVE_INFINITY } = size ?? {};
     const isSmall = length === 1 || (length > 1 && length <= FIRST_ROWS && bytes <= PAGE_BYTES);
     if (!isSmall) return undefined;

@@ -1,4 +1,9 @@
-import type { InvocationId, InvocationResult, InvocationStatus } from "#core/model/index";
+import {
+  type InvocationId,
+  type InvocationResult,
+  type InvocationStatus,
+  isStarted,
+} from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import type { InvocationTable } from "#core/state-machine/index";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
@@ -40,9 +45,7 @@ export class InvocationRows implements InvocationTable {
     this.#statuses = tables.add(new RowTable(format, reader, undo));
     this.journals = new JournalRows(context, observers, (id) => {
       const status = this.getIfStored(id);
-      const hasStarted =
-        status?.kind === "invoked" || status?.kind === "suspended" || status?.kind === "paused";
-      return hasStarted ? status.journal : undefined;
+      return status !== undefined && isStarted(status) ? status.journal : undefined;
     });
     this.#metadata = context.metadata;
     this.#observers = observers;

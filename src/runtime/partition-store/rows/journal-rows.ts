@@ -1,4 +1,4 @@
-import type { InvocationId, JournalEntry, JournalPosition } from "#core/model/index";
+import type { InvocationId, JournalEntry, JournalSize } from "#core/model/index";
 import type { JournalTables, StoredEvent } from "#core/state-machine/index";
 import { tablePrefixes } from "../keys.ts";
 import { PolicyPauseCounter } from "../reads/policy-pauses.ts";
@@ -17,7 +17,7 @@ export class JournalRows extends JournalTable implements JournalTables {
   constructor(
     context: TableContext,
     observers: RecordObservers,
-    sizeOf: (id: InvocationId) => JournalPosition | undefined,
+    sizeOf: (id: InvocationId) => JournalSize | undefined,
   ) {
     const { partitionId, reader, budgets, undo, tables } = context;
     super(tablePrefixes(partitionId), {

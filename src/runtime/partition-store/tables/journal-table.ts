@@ -1,7 +1,7 @@
 import { ByteWriter } from "#base/byte-writer";
 import { compactBytes } from "#base/copy-bytes";
 import { encodeToSharedChunk } from "#base/wire-codec";
-import type { InvocationId, JournalEntry, JournalPosition } from "#core/model/index";
+import type { InvocationId, JournalEntry, JournalSize } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
   type JournalIndex,
@@ -82,7 +82,7 @@ export class JournalTable {
   readonly #pieceBytes: number;
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
-  readonly #sizeOf: (id: InvocationId) => JournalPosition | undefined;
+  readonly #sizeOf: (id: InvocationId) => JournalSize | undefined;
   readonly #cache: WriteBehindCache<CachedJournal>;
   readonly #earlier: GenerationalCache<EarlierEntries>;
   readonly #selections: GenerationalCache<StoredSelection>;
@@ -496,7 +496,7 @@ export interface JournalTableOptions {
   readonly undo: UndoLog;
   readonly assert: RowAssertion;
   /** Returns the size of a started invocation's journal, if its status is in memory. */
-  readonly sizeOf: (id: InvocationId) => JournalPosition | undefined;
+  readonly sizeOf: (id: InvocationId) => JournalSize | undefined;
   /** The cache budget for the data needed to append to journals, such as their notifications. */
   readonly budget: CacheBudget;
   /** The budget for entries that are already written. */
