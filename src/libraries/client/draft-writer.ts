@@ -22,6 +22,8 @@ const REQUEST_MS_MAX = 35_000;
  * not repeat its work, such as a call to an LLM.
  */
 const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
+/** A busy node answers 429. The step waits some ten minutes for room, as it would for a timeout. */
+const BUSY_RETRIES_MAX = 300;
 const REASON_CHARACTERS_MAX = 300;
 /**
  * The HTTP statuses that make `begin` fail terminally: the writer has ended, or its stream is gone
@@ -168,10 +170,11 @@ export class DraftWriter {
   async #deliver(body: string): Promise<HttpResult> {
     const sequence = `${this.#sequence}`;
     const headers = { "producer-id": "step", "producer-epoch": "0", "producer-seq": sequence };
-    for (let retries = 0; ; retries++) {
+    for (let retries = 0, failures = 0; ; retries++) {
       const answer = await this.#post(this.#path, body, headers);
       const mayPass = [0, 408, 429].includes(answer.status) || answer.status >= 500;
-      if (!mayPass || retries === RETRIES.count) return answer;
+      if (answer.status !== 429) failures++;
+      if (!mayPass || failures > RETRIES.count || retries === BUSY_RETRIES_MAX) return answer;
       await sleep(systemScheduler, backoffMs(RETRIES, retries), this.signal);
     }
   }

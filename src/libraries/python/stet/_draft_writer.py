@@ -26,6 +26,8 @@ _REQUEST_SECONDS_MAX = 35
 #: The pauses between the retries of an append. They outlast a server restart of about 20 s, so
 #: that the step need not repeat its work, such as a call to an LLM.
 _RETRY_SECONDS = tuple(min(0.05 * 2**count, 2) for count in range(14))
+#: A busy node answers 429. The step waits some ten minutes for room, as it would for a timeout.
+_BUSY_RETRIES_MAX = 300
 _REASON_CHARACTERS_MAX = 300
 #: The HTTP statuses that make `begin` fail terminally: the writer has ended, or its stream is gone
 #: or full. A 401 means that the address leads to another cluster, which an operator can fix.
@@ -182,11 +184,15 @@ class DraftWriter:
             "producer-epoch": "0",
             "producer-seq": str(self._sequence),
         }
-        for seconds in _RETRY_SECONDS:
+        failures = 0
+        for retries in range(_BUSY_RETRIES_MAX):
             answer = await self._post(self._path, body, headers)
-            if answer.status not in (0, 408, 429) and answer.status < 500:
+            may_pass = answer.status in (0, 408, 429) or answer.status >= 500
+            if answer.status != 429:
+                failures += 1
+            if not may_pass or failures > len(_RETRY_SECONDS):
                 return answer
-            await asyncio.sleep(seconds)
+            await asyncio.sleep(_RETRY_SECONDS[min(retries, len(_RETRY_SECONDS) - 1)])
         return await self._post(self._path, body, headers)
 
     async def _post(self, path: str, body: bytes, headers: Mapping[str, str]) -> _Answer:

@@ -123,6 +123,20 @@ def test_a_batch_without_an_answer_is_repeated_under_its_number() -> None:
     assert received == [(1, 0, ["a", "b"]), (2, 0, ["a", "b"]), (2, 0, ["a", "b"]), (2, 1, ["c"])]
 
 
+def test_a_batch_waits_longer_for_a_busy_node_than_for_a_failing_one(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("stet._draft_writer._RETRY_SECONDS", (0,) * 14)
+    busy, failing = answer(429, b""), answer(503, b"")
+
+    received = write([BEGUN, *[busy] * 150, *[failing] * 14, ACCEPTED, ACCEPTED], two_batches)
+
+    assert len(received) == 166
+    for refusals in ([busy] * 301, [failing] * 15):
+        with pytest.raises(ConnectionError, match="answers the step with"):
+            write([BEGUN, *refusals, ACCEPTED, ACCEPTED], two_batches)
+
+
 def test_a_batch_that_is_too_large_is_halved_and_a_single_message_is_refused() -> None:
     received = write([BEGUN, TOO_LARGE, ACCEPTED, ACCEPTED, ACCEPTED], two_batches)
 

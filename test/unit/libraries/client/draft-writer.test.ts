@@ -71,3 +71,31 @@ test("a megabyte takes two round trips, without a pause between them", async () 
 
   expect(requests.map(({ atMs }) => atMs)).toEqual([0, ROUND_TRIP_MS]);
 });
+
+test.each([
+  ["429 for five minutes", Array(150).fill(429), 151, "sent"],
+  [
+    "429 for a minute, and then a restart",
+    [...Array(30).fill(429), ...Array(14).fill(503)],
+    45,
+    "sent",
+  ],
+  ["429 for ever", Array(1_000).fill(429), 301, "failed"],
+  ["503 for ever", Array(1_000).fill(503), 15, "failed"],
+])("after %s, a batch is sent or fails", async (_, refusals, count, outcome) => {
+  const fetch = vi.fn(async () => ({
+    status: refusals.shift() ?? 204,
+    headers: new Headers(),
+    text: async () => "",
+  }));
+  vi.stubGlobal("fetch", fetch);
+
+  writer.append("a");
+  const flushed = writer.flush().then(
+    () => "sent",
+    () => "failed",
+  );
+  await vi.advanceTimersByTimeAsync(660_000);
+
+  expect([fetch.mock.calls.length, await flushed]).toEqual([count, outcome]);
+});
