@@ -16,17 +16,18 @@ Commands use a node's admin API, at the first of these addresses:
 
 1. \`--admin\`, \`RESTATE_ADMIN_URL\` or \`RESTATE_HOST\`
 2. \`-e staging\`, for \`admin_base_url\` and \`bearer_token\` under \`[staging]\` in
-   \`~/.config/restate/config.toml\`. Commands that ask first fail if a variable overrides it
+   \`~/.config/restate/config.toml\`. If a variable overrides it, commands that ask first fail.
+   Others send the token there
 3. \`http://localhost:9070\`
 
 Commands for nodes and their data (\`cluster\`, \`nodes\`, \`partitions\`, \`logs\`,
 \`metadata\`, \`backup\`, \`snapshots\`, \`config\`, \`contracts\`) can use the node port
-instead: set it with \`--address\` or \`STET_ADDRESS\`, such as \`http://node-1:5122\`. They try
-several in order. Without any address they use \`http://localhost:9070\`, and
+instead, with \`--address\` or \`STET_ADDRESS\`, such as \`http://node-1:5122\`. They try
+several in order. By default they use \`http://localhost:9070\`, and
 \`http://127.0.0.1:5122\` if that does not answer.
 
 \`cluster provision\` always uses the node port, since the admin API starts with the cluster.
-\`partitions unsafe-recover\` tries it first, in case the admin API has not started.
+\`partitions unsafe-recover\` tries it first, in case that API has not started.
 
 ## Output
 
