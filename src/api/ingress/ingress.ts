@@ -30,6 +30,7 @@ import type { FindProviderToken } from "#security/auth/without-credentials";
 import { ratePerSecond } from "#security/permissions/rate";
 import { answerRequest } from "./answer-request.ts";
 import { withCorsHeaders } from "./cross-origin.ts";
+import { isDialInPath } from "./grpc/dial-in.ts";
 import { HEALTH_SERVICE } from "./grpc/health.ts";
 import type { ContractSource, DialInService, RouteEnvironment } from "./http/environment.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
@@ -171,7 +172,7 @@ interface Serving {
   readonly http1: ConnectionServer;
   readonly http2: ConnectionServer;
   readonly handler: RequestHandler;
-  readonly bodies: ByteBudget;
+  readonly bodies: readonly ByteBudget[];
   readonly answers: ByteBudget;
 }
 
@@ -204,11 +205,14 @@ export class Ingress {
     const { answersBytesMax = scaled(ANSWERS_BYTES_MAX) } = limits;
     const { connectionsMax = connectionsMaxOf(port, operatingSystem.openFilesMax()) } = limits;
     const answers = new ByteBudget(answersBytesMax);
-    const budget = new ByteBudget(limits.bodiesBytesMax ?? scaled(BODIES_BYTES_MAX));
+    const { bodiesBytesMax = scaled(BODIES_BYTES_MAX) } = limits;
+    const [budget, ofDialIns] = [new ByteBudget(bodiesBytesMax), new ByteBudget(bodiesBytesMax)];
+    // Callers' uploads must leave room for a step's result, since a refused one repeats its step.
+    const budgetOf = (target: string) => (isDialInPath(target) ? ofDialIns : budget);
     const handler = requestHandlerOf(this.#options, {
       answers,
       readerShares: new PortReaderQuotas({ connectionsMax, answers, answersBytesMax }),
-      bodies: budget,
+      bodyBudgetOf: budgetOf,
       stopping: this.#stopping.signal,
       streams:
         openStreams &&
@@ -221,7 +225,7 @@ export class Ingress {
       if (PROBES.has(exchange.target)) this.#noteProbe();
       handler.handle(exchange);
     };
-    const bodies = { requestBytesMax: limits.requestBytesMax, budget };
+    const bodies = { requestBytesMax: limits.requestBytesMax, budget, budgetOf };
     const http1 = new Http1Server({ onExchange, bodies, answers, clock });
     const concurrentStreamsMax = limits.http2ConcurrentStreamsMax;
     const shared = { onExchange, bodies, answers, concurrentStreamsMax };
@@ -229,7 +233,14 @@ export class Ingress {
       this.#options.http2 === "node"
         ? new NodeHttp2Server(shared)
         : new Http2Server({ ...shared, clock });
-    const serving = { handle: onExchange, http1, http2, handler, bodies: budget, answers };
+    const serving = {
+      handle: onExchange,
+      http1,
+      http2,
+      handler,
+      bodies: [budget, ofDialIns],
+      answers,
+    };
     this.#servers.push(http1, http2);
     this.#ports.set(port, serving);
     return serving;
@@ -241,7 +252,7 @@ export class Ingress {
     const ports = [...this.#ports.values()];
     return {
       requests: sum(ports.map(({ handler }) => handler.inFlight)),
-      bodyBytes: sum(ports.map(({ bodies }) => bodies.heldBytes)),
+      bodyBytes: sum(ports.flatMap(({ bodies }) => bodies.map(({ heldBytes }) => heldBytes))),
       answerBytes: sum(ports.map(({ answers }) => answers.heldBytes)),
       ...this.#streams?.readers.held,
       openConnections: sum(counts.map(({ open }) => open)),
@@ -356,14 +367,14 @@ function sum(counts: readonly number[]): number {
 }
 
 interface IngressState extends Pick<RequestHandlerOptions, "answers" | "readerShares" | "streams"> {
-  readonly bodies: ByteBudget;
+  readonly bodyBudgetOf: (target: string) => ByteBudget;
   /** Aborts when the node is about to stop. */
   readonly stopping: AbortSignal;
 }
 
 function requestHandlerOf(
   options: IngressOptions,
-  { answers, readerShares, bodies, stopping, streams }: IngressState,
+  { answers, readerShares, bodyBudgetOf, stopping, streams }: IngressState,
 ): RequestHandler {
   const { schema, partitions, random, clock, logger, limits, features, metrics } = options;
   const { requestsPerSecondPerClientMax: count } = limits;
@@ -386,7 +397,7 @@ function requestHandlerOf(
       features: { ...ALL_FLOW_FEATURES, ...features },
       takesIngestion: options.takesIngestion ?? true,
       requestBytesMax: limits.requestBytesMax,
-      bodies,
+      bodyBudgetOf,
       stopping,
       dialIns: options.dialIns,
       changeFeed: options.changeFeed,

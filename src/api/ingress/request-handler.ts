@@ -154,7 +154,7 @@ export class RequestHandler {
       exchange.respond(
         withCorsHeaders(buildRefusalResponse(exchange, shuttingDownError()), headers),
       );
-    } else if (this.#isFull(isOfCaller) && exchange.target !== HEALTH_PATH) {
+    } else if (isOfCaller && this.#isFull && exchange.target !== HEALTH_PATH) {
       metrics.onRequestRateLimited();
       exchange.respond(withCorsHeaders(buildRefusalResponse(exchange, overloadedError()), headers));
     } else if (!this.#isInRate(exchange)) {
@@ -182,9 +182,9 @@ export class RequestHandler {
     return false;
   }
 
-  #isFull(isOfCaller: boolean): boolean {
+  get #isFull(): boolean {
     const { concurrentRequestsMax = Number.POSITIVE_INFINITY, answers } = this.#options;
-    return (isOfCaller && this.#inFlight >= concurrentRequestsMax) || answers.isExceeded;
+    return this.#inFlight >= concurrentRequestsMax || answers.isExceeded;
   }
 
   #route(exchange: ServerExchange, isOfCaller: boolean): void {

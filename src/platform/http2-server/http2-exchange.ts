@@ -84,7 +84,7 @@ export class Http2Exchange
     this.id = start.id;
     this.sendWindow = start.sendWindow;
     this.head = start.head;
-    this.#body = new BodyCollector(owner.bodies);
+    this.#body = new BodyCollector(owner.bodies, owner.bodies.budgetOf?.(start.head.target));
     this.#movedAtMs = owner.nowMs();
   }
 

@@ -10,6 +10,8 @@ export interface BodyLimits {
    * overload.
    */
   readonly budget: ByteBudget;
+  /** Returns the budget for a request of HTTP/2, if some targets have another one. */
+  readonly budgetOf?: (target: string) => ByteBudget;
 }
 
 /**
@@ -18,7 +20,7 @@ export interface BodyLimits {
  * Chunks beyond the limits are dropped, so that memory stays bounded whatever clients send.
  */
 export class BodyCollector {
-  readonly #limits: BodyLimits;
+  readonly #budget: ByteBudget;
   readonly #gathered = new ByteGatherer();
   #bytesMax: number;
   #complete = false;
@@ -32,8 +34,8 @@ export class BodyCollector {
   /** Wakes the consumer of `parts` that is waiting for more data. */
   #onPart: (() => void) | undefined;
 
-  constructor(limits: BodyLimits) {
-    this.#limits = limits;
+  constructor(limits: BodyLimits, budget = limits.budget) {
+    this.#budget = budget;
     this.#bytesMax = limits.requestBytesMax;
   }
 
@@ -50,7 +52,7 @@ export class BodyCollector {
       this.fail("too-large");
       return false;
     }
-    if (!this.#limits.budget.take(chunk.length)) {
+    if (!this.#budget.take(chunk.length)) {
       this.fail("overloaded");
       return false;
     }
@@ -108,7 +110,7 @@ export class BodyCollector {
   async *#takeParts(onTaken: () => void): AsyncGenerator<Uint8Array> {
     for (;;) {
       if (this.#gathered.byteCount > 0) {
-        this.#limits.budget.release(this.#gathered.byteCount);
+        this.#budget.release(this.#gathered.byteCount);
         const parts = this.#gathered.takeParts();
         onTaken();
         for (const part of parts) yield part;
@@ -125,12 +127,12 @@ export class BodyCollector {
   }
 
   #take(): Uint8Array {
-    this.#limits.budget.release(this.#gathered.byteCount);
+    this.#budget.release(this.#gathered.byteCount);
     return this.#gathered.take();
   }
 
   #release(): void {
-    this.#limits.budget.release(this.#gathered.byteCount);
+    this.#budget.release(this.#gathered.byteCount);
     this.#gathered.clear();
   }
 }

@@ -174,7 +174,8 @@ function encodingHeaders({ exchange }: IngressRequest): readonly string[] {
 async function openStream(call: GrpcCall, method: StreamingMethod): Promise<StreamedResponse> {
   const { request, format, environment } = call;
   await loadFor(request);
-  const options = { ...bodyOptionsOf(call), budget: environment.bodies };
+  const budget = environment.bodyBudgetOf(request.exchange.target);
+  const options = { ...bodyOptionsOf(call), budget };
   // For gRPC-Web, read the whole request body first, since those clients send all of it before they
   // read the response.
   const parts = format.isWeb

@@ -140,10 +140,10 @@ export interface RouteEnvironment {
   /** Maximum size of a request body, before and after decompression. */
   readonly requestBytesMax: number;
   /**
-   * The byte budget for request bodies that are being received, shared by all connections of the
-   * port.
+   * Returns the byte budget for a request body that is being received. All connections of the port
+   * share it.
    */
-  readonly bodies: ByteBudget;
+  readonly bodyBudgetOf: (target: string) => ByteBudget;
   /**
    * Aborts when the node is about to stop, so that clients of endless streams reconnect to another
    * node.

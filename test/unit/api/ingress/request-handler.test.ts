@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ServerExchange } from "#platform/listener/server-exchange";
-import { Harness } from "./support.ts";
+import { ANSWERS_BYTES_MAX, Harness } from "./support.ts";
 
 test("an answer that is still being made is in flight, and reaches browsers", async () => {
   const harness = new Harness({
@@ -58,4 +58,14 @@ test("handlers that dial in take no place of callers, and find one when there is
   ]);
   expect(refused.status).toBe(429);
   expect(harness.handler.inFlight).toBe(1);
+});
+
+test("results that callers leave unread do not keep out handlers that dial in", async () => {
+  const harness = new Harness({ route: () => ({ status: 200, headers: [], body: Buffer.of() }) });
+  harness.answers.hold(ANSWERS_BYTES_MAX + 1);
+
+  const piece = await harness.send("POST", "/stet.deployment.v1.DialIn/Continue");
+  const call = await harness.send("POST", "/Greeter/greet");
+
+  expect([piece.status, call.status]).toEqual([200, 429]);
 });

@@ -237,6 +237,7 @@ export class Harness {
 
   constructor(options: HarnessOptions = {}) {
     this.schema = new FakeSchema(options.handlers);
+    const bodies = new ByteBudget(1_000_000);
     this.handler = new RequestHandler({
       route: options.route ?? answerRequest,
       environment: {
@@ -248,7 +249,7 @@ export class Harness {
         clock: FAKE_CLOCK,
         audit: undefined,
         requestBytesMax: 1_000,
-        bodies: new ByteBudget(1_000_000),
+        bodyBudgetOf: () => bodies,
         stopping: new AbortController().signal,
         dialIns: undefined,
         contracts: undefined,
