@@ -58,6 +58,7 @@ export class DraftWriter {
   #sequence = 0;
   #sending: Promise<void> | undefined;
   #flushCount = 0;
+  #waitsForRoom = true;
   #endPause: (() => void) | undefined;
 
   /** @param onState gets what each answer says about the attempt */
@@ -104,6 +105,15 @@ export class DraftWriter {
     this.#flushCount--;
     this.signal.throwIfAborted();
   };
+
+  /**
+   * Sends the messages of a run that has failed, if it can. It does not wait long for a busy node,
+   * since a timeout before the failure is recorded would repeat the step. Never rejects.
+   */
+  async flushAfterFailure(): Promise<void> {
+    this.#waitsForRoom = false;
+    await this.flush().catch(() => undefined);
+  }
 
   end(): void {
     this.#ending.abort(new Error("This run of the step has ended, and its draft takes no more"));
@@ -173,7 +183,7 @@ export class DraftWriter {
     for (let retries = 0, failures = 0; ; retries++) {
       const answer = await this.#post(this.#path, body, headers);
       const mayPass = [0, 408, 429].includes(answer.status) || answer.status >= 500;
-      if (answer.status !== 429) failures++;
+      if (answer.status !== 429 || !this.#waitsForRoom) failures++;
       if (!mayPass || failures > RETRIES.count || retries === BUSY_RETRIES_MAX) return answer;
       await sleep(systemScheduler, backoffMs(RETRIES, retries), this.signal);
     }

@@ -115,7 +115,7 @@ async function writeDraft<Message, T>(
   } catch (error) {
     const cause: unknown = writer.signal.aborted ? writer.signal.reason : error;
     // A draft that outlives its failure needs the messages that still wait for their batch.
-    if (keep === true) await writer.flush().catch(() => undefined);
+    if (keep === true) await writer.flushAfterFailure();
     // Record a final refusal as the result. A retry would repeat costly work, and be refused again.
     // A replay never reads the refusal for a cancellation, which precedes it in the journal.
     if (!(cause instanceof FinalRefusal || cause instanceof StepCancelled)) throw cause;

@@ -34,14 +34,14 @@ several in order. By default they use \`http://localhost:9070\`, and
 All commands use the states of the console: queued, scheduled, running, failing, waiting, paused,
 succeeded, failed, cancelled and killed. JSON and SQL also have the statuses of Restate.
 
-In a terminal, tables wrap to fit its width. In a pipe or a file, each row is one line.
+In a terminal, tables wrap. In a pipe or file, each row is one line.
 
 Before asking about more than ten invocations, a command counts them by cause.
 
 ## In scripts
 
-\`--json\` prints one JSON document. Results go to the standard output; remarks, questions and
-errors go to the standard error, errors as JSON too.
+\`--json\` prints one JSON document. Results go to standard output; remarks, questions and
+errors to standard error, errors as JSON too.
 
 Commands that change something ask first, unless the change is easy to undo, as with
 \`nodes drain\`. \`--yes\` skips the question; every command accepts it. Any value in \`CI\` skips

@@ -19,10 +19,10 @@ import { TOOLS } from "./tool-maximums.ts";
 
 const INTRODUCTION = `# Maximum sizes and counts
 
-The column "beyond" says what happens to the excess, or with which [code](../errors.md) Stet refuses
-it. A size beside a count is for all items together. Linked values are defaults that you can change.
+The column "beyond" gives the outcome, or the [code](../errors.md) of the refusal.
+A size beside a count is for all items together. Linked values are defaults.
 [Flow control](../flow-control.md) sets your own limits on concurrency, rates and budgets.
-A node with less than 2 GiB has [lower bounds for its memory](../sizing.md#memory).`;
+Nodes below 2 GiB have [lower bounds for its memory](../sizing.md#memory).`;
 
 const JOURNALS = `The library [records results as JSON](../library.md#steps),
 in Python [by their types](../library-python.md). It has its own maximums for
@@ -77,12 +77,12 @@ const CALLS: readonly Limit[] = [
     "TOO_MANY_REQUESTS",
   ],
   [
-    "bodies still arriving at one port",
+    "bodies arriving at one port, of callers or dial-ins; each",
     ["src/api/ingress/ingress.ts", "BODIES_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
-    "unread responses at one port",
+    "unread responses at one port; above half, a stall of 10 s disconnects",
     ["src/api/ingress/ingress.ts", "ANSWERS_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],

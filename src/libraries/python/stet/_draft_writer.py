@@ -77,6 +77,7 @@ class DraftWriter:
         self._sequence = 0
         self._sending: asyncio.Task[None] | None = None
         self._flush_count = 0
+        self._waits_for_room = True
         self._became_urgent = asyncio.Event()
 
     async def begin(self, path: str, headers: Mapping[str, str]) -> str:
@@ -121,6 +122,16 @@ class DraftWriter:
         finally:
             self._flush_count -= 1
         self._ending.raise_if_aborted()
+
+    async def flush_after_failure(self) -> None:
+        """Sends the messages of a run that has failed, if it can.
+
+        It does not wait long for a busy node, since a timeout before the failure is recorded would
+        repeat the step.
+        """
+        self._waits_for_room = False
+        with contextlib.suppress(Exception):
+            await self.flush()
 
     async def end(self) -> None:
         self._ending.abort(RuntimeError("This run of the step has ended, and takes no messages"))
@@ -188,7 +199,7 @@ class DraftWriter:
         for retries in range(_BUSY_RETRIES_MAX):
             answer = await self._post(self._path, body, headers)
             may_pass = answer.status in (0, 408, 429) or answer.status >= 500
-            if answer.status != 429:
+            if answer.status != 429 or not self._waits_for_room:
                 failures += 1
             if not may_pass or failures > len(_RETRY_SECONDS):
                 return answer

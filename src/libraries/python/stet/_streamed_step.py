@@ -1,6 +1,5 @@
 """A step that writes a draft to a stream: its journal entries, and each of its runs."""
 
-import contextlib
 import functools
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -98,8 +97,7 @@ async def _write_draft(
     except Exception:
         # A draft that outlives its failure needs the messages that still wait for their batch.
         if keep:
-            with contextlib.suppress(Exception):
-                await writer.flush()
+            await writer.flush_after_failure()
         raise
     finally:
         await writer.end()

@@ -134,7 +134,18 @@ def test_a_batch_waits_longer_for_a_busy_node_than_for_a_failing_one(
     assert len(received) == 166
     for refusals in ([busy] * 301, [failing] * 15):
         with pytest.raises(ConnectionError, match="answers the step with"):
-            write([BEGUN, *refusals, ACCEPTED, ACCEPTED], two_batches)
+            write([BEGUN, *refusals], two_batches)
+
+
+def test_a_failed_run_does_not_wait_long_for_a_busy_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("stet._draft_writer._RETRY_SECONDS", (0,) * 14)
+
+    async def fail(draft: DraftWriter) -> None:
+        draft.append("a")
+        await draft.flush_after_failure()
+
+    with pytest.raises(ConnectionError, match="answers the step with 429"):
+        write([BEGUN, *[answer(429, b"")] * 15], fail)
 
 
 def test_a_batch_that_is_too_large_is_halved_and_a_single_message_is_refused() -> None:

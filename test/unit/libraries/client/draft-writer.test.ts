@@ -99,3 +99,16 @@ test.each([
 
   expect([fetch.mock.calls.length, await flushed]).toEqual([count, outcome]);
 });
+
+test("a run that has failed waits at most 30 s for a busy node", async () => {
+  vi.stubGlobal("fetch", async () => new Response("", { status: 429 }));
+  writer.append("a");
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(writer.signal.aborted).toBe(false);
+
+  const flushed = writer.flushAfterFailure();
+  await vi.advanceTimersByTimeAsync(30_000);
+
+  expect(writer.signal.aborted).toBe(true);
+  await flushed;
+});
