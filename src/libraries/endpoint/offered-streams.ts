@@ -97,8 +97,9 @@ export class DialInStreamPool {
     this.#onChange = onChange;
   }
 
-  get nodeIds(): Iterable<number> {
-    return this.#countsByNode.keys();
+  /** The nodes at which a stream is open. */
+  get nodeIds(): readonly number[] {
+    return [...this.#countsByNode].flatMap(([nodeId, counts]) => (isUsed(counts) ? [nodeId] : []));
   }
 
   /** True once the first stream has reached a node or has failed. */
@@ -119,6 +120,9 @@ export class DialInStreamPool {
   /** True if the connection has no capacity for more streams. */
   get isFull(): boolean {
     if (this.#busy.size + IDLE_STREAMS_MIN > STREAMS_MAX) return true;
+    // With many nodes behind a load balancer, idle streams at the others can fill the connection.
+    if (this.#streamCount >= STREAMS_MAX && this.#countsByNode.values().some(isStarved))
+      return true;
     const sinceMs = this.#shortSinceMs;
     return sinceMs !== undefined && performance.now() - sinceMs > OPENING_MS_MAX;
   }
@@ -167,6 +171,13 @@ export class DialInStreamPool {
   #beat(): void {
     for (const stream of [...this.#idle, ...this.#busy.keys()]) {
       if (!stream.writableEnded && !stream.writableNeedDrain) stream.write({});
+    }
+  }
+
+  /** Stops opening streams for the nodes that have none left, since they are probably gone. */
+  #forgetUnusedNodes(): void {
+    for (const [nodeId, counts] of this.#countsByNode) {
+      if (!isUsed(counts)) this.#countsByNode.delete(nodeId);
     }
   }
 
@@ -240,7 +251,10 @@ export class DialInStreamPool {
     this.#countsByNode.set(nodeId, counts);
     counts.idleCount += 1;
     this.#idle.add(stream);
-    this.#beats ??= setInterval(() => this.#beat(), BEAT_MS);
+    this.#beats ??= setInterval(() => {
+      this.#beat();
+      this.#forgetUnusedNodes();
+    }, BEAT_MS);
     this.#shortSinceMs = undefined;
     this.#noteSettled();
     if (counts.idleCount > 2 * this.#share) this.#withdraw(stream);
@@ -284,7 +298,7 @@ export class DialInStreamPool {
     else counts.idleCount -= 1;
     // Forget a node if its last stream has ended while idle: the node has stopped, or the load
     // balancer now routes elsewhere.
-    if (isBusy || counts.idleCount + counts.busyCount > 0) return;
+    if (isBusy || isUsed(counts)) return;
     this.#countsByNode.delete(nodeId);
     this.#onChange();
   }
@@ -305,6 +319,14 @@ export class DialInStreamPool {
     this.#isSettled = true;
     this.#onChange();
   }
+}
+
+function isStarved({ idleCount, busyCount }: NodeStreamCounts): boolean {
+  return idleCount === 0 && busyCount > 0;
+}
+
+function isUsed({ idleCount, busyCount }: NodeStreamCounts): boolean {
+  return idleCount + busyCount > 0;
 }
 
 /** Returns whether a stream message is empty, which makes it the node's echo of a heartbeat. */

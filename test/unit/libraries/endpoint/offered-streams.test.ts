@@ -39,10 +39,10 @@ function startOffering() {
   );
   streams.start();
   /** The node accepts what was opened. */
-  const accept = (): readonly FakeStream[] => {
+  const accept = (nodeId = 1): readonly FakeStream[] => {
     const fresh = opened.splice(0);
     const answer = new Metadata();
-    answer.set("stet-node", "1");
+    answer.set("stet-node", `${nodeId}`);
     for (const stream of fresh) stream.emit("metadata", answer);
     return fresh;
   };
@@ -103,4 +103,42 @@ test("a request that crosses the stop is declined, and its stream is not cancell
   await vi.advanceTimersByTimeAsync(100);
   expect(onDrained).toHaveBeenCalled();
   vi.useRealTimers();
+});
+
+test("a node whose last stream had a request counts as reached no longer than that", () => {
+  vi.useFakeTimers();
+  const { streams, opened, accept } = startOffering();
+  const [busy, ...idle] = accept();
+  busy?.emit("data", { head: {} });
+
+  // The node stops, and a load balancer leads the next connection to another one.
+  for (const stream of [...accept(), ...idle, busy]) stream?.emit("status", { code: 0 });
+  vi.advanceTimersByTime(1_000);
+  accept(2);
+
+  expect([...streams.nodeIds]).toEqual([2]);
+  vi.advanceTimersByTime(20_000);
+  accept(2);
+  accept(2);
+  expect(opened).toEqual([]);
+  streams.stop();
+  vi.useRealTimers();
+});
+
+test("a connection to 48 nodes is full once all streams of one node have a request", () => {
+  const { streams, opened } = startOffering();
+  const atFirstNode: FakeStream[] = [];
+  for (let turn = 0; opened.length > 0; turn++) {
+    const stream = opened.shift() as FakeStream;
+    const answer = new Metadata();
+    answer.set("stet-node", `${turn % 48}`);
+    stream.emit("metadata", answer);
+    if (turn % 48 === 0) atFirstNode.push(stream);
+  }
+  expect(streams.isFull).toBe(false);
+
+  for (const stream of atFirstNode) stream.emit("data", { head: {} });
+
+  expect(streams.isFull).toBe(true);
+  streams.stop();
 });
