@@ -1,6 +1,5 @@
 /** Keeps handlers connected to every node of a cluster, as nodes join and leave. */
 
-import { backoffMs } from "#async/backoff";
 import type { KnownNode } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlerMonitor } from "./local-handlers.ts";
@@ -48,12 +47,21 @@ const WARN_AFTER_MS_LONG = 60_000;
  */
 const SEARCH_AFTER_MS = 2_000;
 /**
- * The number of connections, per node of the cluster, that are tried without backoff to reach a
+ * The number of connections, per node of the cluster, that are tried without a pause to reach a
  * missing node through a load balancer. The chance that a random balancer misses the node every
  * time is about 1 in 3,000 at most.
  */
 const QUICK_SEARCHES_PER_NODE = 8;
-const SEARCH_BACKOFF = { firstMs: 500, maxMs: 60_000 };
+/**
+ * The connections that are opened at once to an address that nodes share. A busy node can take
+ * seconds to answer one, and calls at the missing node wait meanwhile.
+ */
+const SHARED_SEARCHES_AT_ONCE = 4;
+/**
+ * The pause between later tries. It does not grow, since a load balancer may take a node in at any
+ * time, and then leads only some connections to it.
+ */
+const SEARCH_PAUSE_MS = 1_000;
 const OVERFLOW_LINKS_MAX = 32;
 const OVERFLOW_IDLE_MS = 30_000;
 
@@ -78,7 +86,7 @@ export class ClusterLinks {
   readonly #missing = new Map<string, number>();
   readonly #reconcileTimer: NodeJS.Timeout;
   #quickSearchesLeft = 0;
-  #searchRetries = 0;
+  #sharedSearchesLeft = 0;
   #nextSearchAtMs = 0;
   #searchCount = 0;
 
@@ -176,8 +184,7 @@ export class ClusterLinks {
     if (!this.isConnected || !this.isSettled || !this.#handlers.areAvailable) return;
     const members = this.#members();
     this.#dropRedundant(members);
-    const reached = this.#reached();
-    const missing = [...members].filter(([key]) => !reached.has(key));
+    const missing = this.#unreached(members);
     const missingKeys = missing.map(([key, { ingress }]) => `${key} ${ingress}`);
     this.#noteMissing(missingKeys, members.size);
     for (const [index, [, member]] of missing.entries()) {
@@ -206,22 +213,30 @@ export class ClusterLinks {
 
   /**
    * Returns the keys of the nodes to which this process has a working link. Overflow links, which
-   * only add capacity, do not count.
+   * only add capacity, do not count, nor do links that have no streams yet.
    *
    * @param isIgnored selects further links that do not count
    */
   #reached(isIgnored: (held: Held) => boolean = () => false): ReadonlySet<string> {
     const held = [...this.#held.values()].filter(
-      (each) => each.purpose !== "overflow" && !isIgnored(each),
+      (each) => each.purpose !== "overflow" && each.link.isSettled && !isIgnored(each),
     );
     return new Set(held.flatMap(({ link }) => keysOf(link)));
+  }
+
+  #unreached(members: ReadonlyMap<string, Member>): readonly (readonly [string, Member])[] {
+    const reached = this.#reached();
+    return [...members].filter(([key]) => !reached.has(key));
   }
 
   /** Closes links that are unused, that reach no node, or whose node another link reaches. */
   #dropRedundant(members: ReadonlyMap<string, Member>): void {
     const addresses = new Set([...members.values()].map(({ ingress }) => ingress));
+    // A link to the address of a missing node stays, or it would be opened again without a pause.
+    const wanted = new Set(this.#unreached(members).map(([, { ingress }]) => ingress));
     const now = performance.now();
-    for (const held of this.#held.values()) {
+    // The newest links come first, so that the older of two equal links stays.
+    for (const held of [...this.#held.values()].reverse()) {
       const { link, purpose, ingress = "", label, usedAtMs } = held;
       if (link.isBusy) held.usedAtMs = now;
       if (purpose === "given" || !link.isSettled) continue;
@@ -229,6 +244,7 @@ export class ClusterLinks {
         if (now - usedAtMs > OVERFLOW_IDLE_MS || link.known === undefined) this.#drop(link);
         continue;
       }
+      if (purpose === "advertised" && wanted.has(ingress)) continue;
       const isLost = link.known === undefined && (purpose === "search" || !addresses.has(ingress));
       // If two links reach the same node, prefer to close the link that was opened through a load
       // balancer in search of a node.
@@ -244,8 +260,9 @@ export class ClusterLinks {
   }
 
   /**
-   * Connects to a node's advertised address. If that fails, opens another connection to an address
-   * that works, in case a load balancer there routes it to the node.
+   * Connects to a node's advertised address, and again if another node answers there. If that
+   * fails, opens another connection to an address that works, in case a load balancer there routes
+   * it to the node.
    */
   #reach({ nodeId, ingress, cluster }: Member, maySearch: boolean): void {
     const advertised = this.#of("advertised").find((held) => held.ingress === ingress);
@@ -253,7 +270,12 @@ export class ClusterLinks {
     if (advertised === undefined && route !== undefined && this.#mayFollow(route)) {
       const label = `N${nodeId} at ${route.label}`;
       this.#add(route, { purpose: "advertised", label, ingress }, cluster);
-    } else if (maySearch && (advertised === undefined || advertised.link.isSettled)) {
+      return;
+    }
+    if (advertised?.link.isSettled === false) return;
+    if (advertised?.link.known !== undefined && this.#sharedSearchesLeft > 0) {
+      this.#searchShared(advertised.link.route, cluster);
+    } else if (maySearch) {
       this.#search(cluster);
     }
   }
@@ -269,6 +291,19 @@ export class ClusterLinks {
   }
 
   /**
+   * Opens further connections to an address at which several nodes answer, such as those of one
+   * machine with `worker.threads`.
+   */
+  #searchShared(route: NodeRoute, cluster: string): void {
+    const open = this.#of("search").filter(({ link }) => link.route === route && !link.isSettled);
+    const count = Math.min(SHARED_SEARCHES_AT_ONCE - open.length, this.#sharedSearchesLeft);
+    for (let index = 0; index < count; index++) {
+      this.#sharedSearchesLeft -= 1;
+      this.#add(route, { purpose: "search", label: route.label }, cluster);
+    }
+  }
+
+  /**
    * Opens another connection to a working address. A load balancer usually routes it to another
    * node.
    */
@@ -281,14 +316,12 @@ export class ClusterLinks {
     if (route === undefined) return;
     this.#searchCount += 1;
     if (this.#quickSearchesLeft > 0) this.#quickSearchesLeft -= 1;
-    else this.#nextSearchAtMs = now + backoffMs(SEARCH_BACKOFF, this.#searchRetries++);
+    else this.#nextSearchAtMs = now + SEARCH_PAUSE_MS;
     this.#add(route, { purpose: "search", label: route.label }, cluster);
   }
 
   #noteFound(held: Held): void {
     const { link } = held;
-    // Reset the backoff, since another missing node may soon be behind the same load balancer.
-    this.#searchRetries = 0;
     held.label = `N${link.nodeIds.join(", N")} through ${link.route.label}`;
     this.#options.onChange(held.label, undefined);
   }
@@ -320,14 +353,17 @@ export class ClusterLinks {
       if (this.#missing.has(key)) continue;
       this.#missing.set(key, now);
       this.#quickSearchesLeft = QUICK_SEARCHES_PER_NODE * nodeCount;
-      this.#searchRetries = 0;
+      this.#sharedSearchesLeft = this.#quickSearchesLeft;
       this.#nextSearchAtMs = 0;
     }
   }
 
   #warn({ nodeId, ingress }: Member): void {
     const advertised = this.#of("advertised").find((held) => held.ingress === ingress);
-    const reason = advertised?.link.problem ?? "that is of use inside the cluster only";
+    const reason =
+      advertised === undefined
+        ? "that is of use inside the cluster only"
+        : (advertised.link.problem ?? "other nodes answer there");
     const why =
       ingress === ""
         ? "it does not tell where its ingress is"

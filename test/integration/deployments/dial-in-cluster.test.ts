@@ -165,6 +165,26 @@ test.each([
   }
 });
 
+/** Starts a proxy that leads each new connection to the node that the test chooses. */
+async function leadTo(choose: () => NodeProcess) {
+  const cuts: (() => void)[] = [];
+  const balancer = createTcpServer((client) => {
+    const server = createConnection(Number(new URL(choose().ingress).port), "127.0.0.1");
+    const cut = (): void => {
+      client.destroy();
+      server.destroy();
+    };
+    cuts.push(cut);
+    client.on("error", cut).pipe(server).on("error", cut).pipe(client);
+  });
+  await once(balancer.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    balancer.close();
+    for (const cut of cuts) cut();
+  });
+  return { to: `127.0.0.1:${(balancer.address() as AddressInfo).port}`, cuts };
+}
+
 test("steps go on at a node to which the load balancer leads a second connection", async () => {
   const [first] = nodes as [NodeProcess];
   // The test needs a step at another node, and leaders may still be moving.
@@ -175,19 +195,7 @@ test("steps go on at a node to which the load balancer leads a second connection
   });
   let target = first;
   // On a busy machine, the balancer also gets connections that search for other nodes.
-  const cuts: (() => void)[] = [];
-  const balancer = createTcpServer((client) => {
-    const server = createConnection(Number(new URL(target.ingress).port), "127.0.0.1");
-    const cut = (): void => {
-      client.destroy();
-      server.destroy();
-    };
-    cuts.push(cut);
-    client.on("error", cut).pipe(server).on("error", cut).pipe(client);
-  });
-  await once(balancer.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void balancer.close());
-  const to = `127.0.0.1:${(balancer.address() as AddressInfo).port}`;
+  const { to, cuts } = await leadTo(() => target);
   connection = connect(["--to", to, "--admin", first.admin, "--secret", "open sesame"]);
   await connection.whenSaid("serve as");
   const results = callAll(first, KEYS, "hold");
@@ -204,4 +212,47 @@ test("steps go on at a node to which the load balancer leads a second connection
   expect(await results).toEqual(KEYS);
   const keys = starts.filter((start) => start.via === via).map(({ key }) => key);
   expect(keys).toEqual([...new Set(keys)]);
+});
+
+test("a node that shares its address with another one, as with threads, is searched there", async () => {
+  const [first, second, third] = nodes as [NodeProcess, NodeProcess, NodeProcess];
+  // As bad luck would have it, the shared address leads to the third node 25 times in a row.
+  let connections = 0;
+  const { to: shared } = await leadTo(() => (connections++ < 25 ? third : second));
+  const advertised = { INGRESS__ADVERTISED_ADDRESS: `http://${shared}` };
+  second.spawn(advertised);
+  await second.whenReady();
+  await third.end();
+  third.spawn(advertised);
+  await third.whenReady();
+
+  const to = new URL(first.ingress).host;
+  connection = connect(["--to", to, "--admin", first.admin, "--secret", "open sesame"]);
+
+  await connection.whenSaid(`through ${shared}`);
+  expect(await callAll(first)).toEqual(KEYS);
+  expect(connection.errors).toBe("");
+});
+
+test("a node that its balancer leaves out is searched once a second, and found when it is in", async () => {
+  const [first, second, third] = nodes as [NodeProcess, NodeProcess, NodeProcess];
+  let target = first;
+  const { to, cuts } = await leadTo(() => target);
+  await second.end();
+  second.spawn({ INGRESS__ADVERTISED_ADDRESS: `http://${to}` });
+  await second.whenReady();
+  await third.end();
+  third.spawn();
+  await third.whenReady();
+  const startMs = performance.now();
+  connection = connect(["--to", to, "--admin", first.admin, "--secret", "open sesame"]);
+
+  await connection.whenSaid("other nodes answer there");
+  // The given and the advertised address take one each, and two kinds of search 8 for each node.
+  const seconds = (performance.now() - startMs) / 1_000;
+  expect(cuts.length).toBeLessThanOrEqual(2 + 2 * 8 * NODES + seconds);
+
+  target = second;
+  await connection.whenSaid(`through ${to}`);
+  expect(await callAll(first)).toEqual(KEYS);
 });
