@@ -26,6 +26,8 @@ interface Held {
   wasConnected: boolean;
   /** The last time that the link was busy. */
   usedAtMs: number;
+  /** The further connections to its address since a node last went missing. */
+  searches: number;
 }
 
 /** A running node of a cluster. */
@@ -86,7 +88,7 @@ export class ClusterLinks {
   readonly #missing = new Map<string, number>();
   readonly #reconcileTimer: NodeJS.Timeout;
   #quickSearchesLeft = 0;
-  #sharedSearchesLeft = 0;
+  #quickSearchesMax = 0;
   #nextSearchAtMs = 0;
   #searchCount = 0;
 
@@ -152,7 +154,8 @@ export class ClusterLinks {
     const onChange = (link: NodeLink): void => this.#note(link);
     const owner = { cluster, onChange };
     const link = new NodeLink(route, this.#handlers, this.#options, owner);
-    this.#held.set(link, { link, ...about, wasConnected: false, usedAtMs: performance.now() });
+    const usedAtMs = performance.now();
+    this.#held.set(link, { link, ...about, wasConnected: false, usedAtMs, searches: 0 });
     if (this.#options.secret !== undefined && route.tlsHost === undefined && !route.isLocal) {
       this.#options.onWarning(
         "The secret is sent without TLS: others on the network can read it, and the calls. Write " +
@@ -273,8 +276,8 @@ export class ClusterLinks {
       return;
     }
     if (advertised?.link.isSettled === false) return;
-    if (advertised?.link.known !== undefined && this.#sharedSearchesLeft > 0) {
-      this.#searchShared(advertised.link.route, cluster);
+    if (advertised?.link.known !== undefined && advertised.searches < this.#quickSearchesMax) {
+      this.#searchShared(advertised, cluster);
     } else if (maySearch) {
       this.#search(cluster);
     }
@@ -294,11 +297,13 @@ export class ClusterLinks {
    * Opens further connections to an address at which several nodes answer, such as those of one
    * machine with `worker.threads`.
    */
-  #searchShared(route: NodeRoute, cluster: string): void {
+  #searchShared(advertised: Held, cluster: string): void {
+    const { route } = advertised.link;
     const open = this.#of("search").filter(({ link }) => link.route === route && !link.isSettled);
-    const count = Math.min(SHARED_SEARCHES_AT_ONCE - open.length, this.#sharedSearchesLeft);
+    const left = this.#quickSearchesMax - advertised.searches;
+    const count = Math.min(SHARED_SEARCHES_AT_ONCE - open.length, left);
     for (let index = 0; index < count; index++) {
-      this.#sharedSearchesLeft -= 1;
+      advertised.searches += 1;
       this.#add(route, { purpose: "search", label: route.label }, cluster);
     }
   }
@@ -326,7 +331,7 @@ export class ClusterLinks {
     this.#options.onChange(held.label, undefined);
   }
 
-  /** Opens one more connection to each address whose streams are all busy. */
+  /** Opens one more connection to each address that is short of idle streams. */
   #addOverflowLinks(): void {
     const overflowLinks = this.#of("overflow");
     if (
@@ -337,7 +342,7 @@ export class ClusterLinks {
     const byRoute = Map.groupBy(this.#links(), ({ route }) => route.target);
     for (const links of byRoute.values()) {
       const [first] = links;
-      if (first?.known === undefined || !links.every(({ isFull }) => isFull)) continue;
+      if (first?.known === undefined || !lackStreams(links)) continue;
       this.#add(
         first.route,
         { purpose: "overflow", label: first.route.label },
@@ -352,8 +357,9 @@ export class ClusterLinks {
     for (const key of keys) {
       if (this.#missing.has(key)) continue;
       this.#missing.set(key, now);
-      this.#quickSearchesLeft = QUICK_SEARCHES_PER_NODE * nodeCount;
-      this.#sharedSearchesLeft = this.#quickSearchesLeft;
+      this.#quickSearchesMax = QUICK_SEARCHES_PER_NODE * nodeCount;
+      this.#quickSearchesLeft = this.#quickSearchesMax;
+      for (const held of this.#held.values()) held.searches = 0;
       this.#nextSearchAtMs = 0;
     }
   }
@@ -373,6 +379,13 @@ export class ClusterLinks {
         "Add its ingress to --to, or set ingress.advertised-address there",
     );
   }
+}
+
+/** Returns whether the links to an address are all full, or cannot serve one of its nodes. */
+function lackStreams(links: readonly NodeLink[]): boolean {
+  if (links.every(({ isFull }) => isFull)) return true;
+  const starved = links.flatMap(({ starvedNodeIds }) => starvedNodeIds);
+  return starved.some((nodeId) => !links.some((link) => link.hasIdleStreamAt(nodeId)));
 }
 
 function keysOf({ known, nodeIds }: NodeLink): readonly string[] {

@@ -108,6 +108,14 @@ export class NodeLink {
     return this.#streams.isFull;
   }
 
+  get starvedNodeIds(): readonly number[] {
+    return this.#streams.starvedNodeIds;
+  }
+
+  hasIdleStreamAt(nodeId: number): boolean {
+    return this.#streams.hasIdleStreamAt(nodeId);
+  }
+
   get isBusy(): boolean {
     return this.#streams.isBusy;
   }

@@ -120,11 +120,21 @@ export class DialInStreamPool {
   /** True if the connection has no capacity for more streams. */
   get isFull(): boolean {
     if (this.#busy.size + IDLE_STREAMS_MIN > STREAMS_MAX) return true;
-    // With many nodes behind a load balancer, idle streams at the others can fill the connection.
-    if (this.#streamCount >= STREAMS_MAX && this.#countsByNode.values().some(isStarved))
-      return true;
     const sinceMs = this.#shortSinceMs;
     return sinceMs !== undefined && performance.now() - sinceMs > OPENING_MS_MAX;
+  }
+
+  /**
+   * The nodes whose streams all have a request, while the connection has room for no more. With
+   * many nodes behind a load balancer, idle streams at the others can fill it.
+   */
+  get starvedNodeIds(): readonly number[] {
+    if (this.#streamCount < STREAMS_MAX) return [];
+    return this.nodeIds.filter((nodeId) => !this.hasIdleStreamAt(nodeId));
+  }
+
+  hasIdleStreamAt(nodeId: number): boolean {
+    return (this.#countsByNode.get(nodeId)?.idleCount ?? 0) > 0;
   }
 
   start(): void {
@@ -319,10 +329,6 @@ export class DialInStreamPool {
     this.#isSettled = true;
     this.#onChange();
   }
-}
-
-function isStarved({ idleCount, busyCount }: NodeStreamCounts): boolean {
-  return idleCount === 0 && busyCount > 0;
 }
 
 function isUsed({ idleCount, busyCount }: NodeStreamCounts): boolean {

@@ -125,7 +125,7 @@ test("a node whose last stream had a request counts as reached no longer than th
   vi.useRealTimers();
 });
 
-test("a connection to 48 nodes is full once all streams of one node have a request", () => {
+test("a connection to 48 nodes names one whose streams all have a request", () => {
   const { streams, opened } = startOffering();
   const atFirstNode: FakeStream[] = [];
   for (let turn = 0; opened.length > 0; turn++) {
@@ -135,10 +135,11 @@ test("a connection to 48 nodes is full once all streams of one node have a reque
     stream.emit("metadata", answer);
     if (turn % 48 === 0) atFirstNode.push(stream);
   }
-  expect(streams.isFull).toBe(false);
+  expect(streams.starvedNodeIds).toEqual([]);
 
   for (const stream of atFirstNode) stream.emit("data", { head: {} });
 
-  expect(streams.isFull).toBe(true);
+  expect(streams.starvedNodeIds).toEqual([0]);
+  expect([streams.hasIdleStreamAt(0), streams.hasIdleStreamAt(1)]).toEqual([false, true]);
   streams.stop();
 });
