@@ -65,6 +65,8 @@ const SHARED_SEARCHES_AT_ONCE = 4;
  */
 const SEARCH_PAUSE_MS = 1_000;
 const OVERFLOW_LINKS_MAX = 32;
+/** The pause after an overflow link has failed, as at a proxy that takes no more connections. */
+const OVERFLOW_PAUSE_MS = 1_000;
 const OVERFLOW_IDLE_MS = 30_000;
 
 /**
@@ -91,6 +93,7 @@ export class ClusterLinks {
   #quickSearchesMax = 0;
   #nextSearchAtMs = 0;
   #searchCount = 0;
+  #nextOverflowAtMs = 0;
 
   constructor(options: LinkOptions, handlers: LocalHandlerMonitor) {
     this.#options = options;
@@ -244,6 +247,7 @@ export class ClusterLinks {
       if (link.isBusy) held.usedAtMs = now;
       if (purpose === "given" || !link.isSettled) continue;
       if (purpose === "overflow") {
+        if (link.known === undefined) this.#nextOverflowAtMs = now + OVERFLOW_PAUSE_MS;
         if (now - usedAtMs > OVERFLOW_IDLE_MS || link.known === undefined) this.#drop(link);
         continue;
       }
@@ -336,13 +340,18 @@ export class ClusterLinks {
     const overflowLinks = this.#of("overflow");
     if (
       overflowLinks.length >= OVERFLOW_LINKS_MAX ||
+      performance.now() < this.#nextOverflowAtMs ||
       overflowLinks.some(({ link }) => !link.isSettled)
     )
       return;
     const byRoute = Map.groupBy(this.#links(), ({ route }) => route.target);
     for (const links of byRoute.values()) {
       const [first] = links;
-      if (first?.known === undefined || !lackStreams(links)) continue;
+      // A load balancer may never lead to a starved node, so those get only half of the links.
+      const isShort =
+        links.every(({ isFull }) => isFull) ||
+        (overflowLinks.length < OVERFLOW_LINKS_MAX / 2 && hasStarvedNode(links));
+      if (first?.known === undefined || !isShort) continue;
       this.#add(
         first.route,
         { purpose: "overflow", label: first.route.label },
@@ -381,9 +390,8 @@ export class ClusterLinks {
   }
 }
 
-/** Returns whether the links to an address are all full, or cannot serve one of its nodes. */
-function lackStreams(links: readonly NodeLink[]): boolean {
-  if (links.every(({ isFull }) => isFull)) return true;
+/** Returns whether the links to an address reach a node at which none can open an idle stream. */
+function hasStarvedNode(links: readonly NodeLink[]): boolean {
   const starved = links.flatMap(({ starvedNodeIds }) => starvedNodeIds);
   return starved.some((nodeId) => !links.some((link) => link.hasIdleStreamAt(nodeId)));
 }

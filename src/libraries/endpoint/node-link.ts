@@ -55,6 +55,7 @@ export class NodeLink {
   readonly #owner: LinkOwner;
   readonly #client: Client;
   readonly #metadata = new Metadata();
+  readonly #opener: ResponsePieceOpener;
   readonly #streams: DialInStreamPool;
   #known: KnownNodes | undefined;
   #problem: string | undefined;
@@ -75,12 +76,12 @@ export class NodeLink {
     this.#metadata.set("stet-name", options.name);
     this.#metadata.set("stet-process", PROCESS);
     if (options.secret !== undefined) this.#metadata.set("stet-secret", options.secret);
-    const opener = new ResponsePieceOpener(route, this.#metadata);
+    this.#opener = new ResponsePieceOpener(route, this.#metadata);
     this.#streams = new DialInStreamPool(
       this.#client,
       this.#metadata,
       (stream, name) => {
-        const answer = new ResponseSender(stream, (signal) => opener.open(name, signal));
+        const answer = new ResponseSender(stream, (signal) => this.#opener.open(name, signal));
         return new LocalRequestForwarder(stream, answer, handlers, options);
       },
       () => owner.onChange(this),
@@ -146,6 +147,7 @@ export class NodeLink {
     this.#following?.cancel();
     await this.#streams.drain();
     this.#client.close();
+    this.#opener.closeConnection();
   }
 
   async #run(): Promise<void> {

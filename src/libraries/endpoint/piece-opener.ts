@@ -68,13 +68,17 @@ export class ResponsePieceOpener {
       const client = this.#client;
       const piece = await this.#try(client, stream, signal);
       if (piece !== undefined) return piece;
-      if (tries % TRIES_PER_CONNECTION === 0 && this.#client === client) {
-        void Promise.all(this.#ends).then(() => client.close());
-        this.#client = undefined;
-      }
+      if (tries % TRIES_PER_CONNECTION === 0 && this.#client === client) this.closeConnection();
       await sleep(systemScheduler, backoffMs(BACKOFF, tries), signal);
     }
     return undefined;
+  }
+
+  /** Closes the current connection once its requests have ended. A later piece opens another. */
+  closeConnection(): void {
+    const client = this.#client;
+    this.#client = undefined;
+    void Promise.all(this.#ends).then(() => client?.close());
   }
 
   #try(

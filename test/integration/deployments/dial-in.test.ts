@@ -3,6 +3,7 @@ import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from "n
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Http2Server } from "node:http2";
+import { type AddressInfo, createConnection, createServer as createTcpServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
@@ -40,7 +41,7 @@ let isShared = false;
 /** Handlers that run at once. */
 const CROWD = 50;
 let arrived = 0;
-const allThere = Promise.withResolvers<void>();
+let allThere = Promise.withResolvers<void>();
 
 const away = restate.service({
   name: "Away",
@@ -168,6 +169,38 @@ test("long results pass a proxy that takes no more than 1 MiB in a request", asy
 
   expect(answers.map((answer) => String(answer).length)).toEqual(sizes);
   proxy.close();
+});
+
+test("a proxy that refuses a further connection is asked again once a second", async () => {
+  const REFUSING_SECONDS = 3;
+  let connections = 0;
+  let refusals = 0;
+  let untilMs = 0;
+  const proxy = createTcpServer((client) => {
+    connections += 1;
+    if (connections === 2) untilMs = performance.now() + REFUSING_SECONDS * 1_000;
+    if (performance.now() < untilMs) {
+      refusals += 1;
+      return void client.destroy();
+    }
+    const server = createConnection(Number(new URL(node.ingress).port), "127.0.0.1");
+    client.on("error", () => server.destroy()).pipe(server);
+    server.on("error", () => client.destroy()).pipe(client);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    proxy.close();
+    [arrived, allThere] = [0, Promise.withResolvers()];
+  });
+  const to = `127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+  await connect("open sesame", "serve as", { to });
+
+  const answers = await Promise.all(Array.from({ length: CROWD }, () => call("meet", null)));
+
+  expect(answers).toEqual(Array(CROWD).fill(true));
+  // The gRPC library may try a second time before it reports the failure.
+  expect(refusals).toBeGreaterThan(0);
+  expect(refusals).toBeLessThanOrEqual(2 * REFUSING_SECONDS);
 });
 
 describe("with one process", () => {
