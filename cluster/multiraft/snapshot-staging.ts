@@ -64,11 +64,19 @@ export class SnapshotStaging {
     const { group } = staged;
     if (this.#receiving.has(group)) throw snapshotRefusedError(group, "another one is arriving");
     this.#receiving.add(group);
+    const stopped = () => snapshotRefusedError(group, "the replica does not run");
+    // A node sends one image at a time, so the rest of a useless one would hold up the others.
+    async function* whileRunning(): AsyncIterable<Uint8Array> {
+      for await (const chunk of chunks) {
+        if (replica.isStopped) throw stopped();
+        yield chunk;
+      }
+    }
     try {
-      await this.#write(staged, chunks);
+      await this.#write(staged, whileRunning());
       if (!replica.isStopped) return;
       await this.#remove(staged);
-      throw snapshotRefusedError(group, "the replica does not run");
+      throw stopped();
     } finally {
       this.#receiving.delete(group);
     }

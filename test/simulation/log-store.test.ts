@@ -358,6 +358,24 @@ describe("a staged snapshot", () => {
     expect(await world.settle(stage(GROUP, next))).toBeUndefined();
   });
 
+  test("of a replica that stops is not read to its end, since its sender has others", async () => {
+    const { disk, process, world } = new Store(1);
+    const staging = new SnapshotStaging(disk.mount(process), silentLogger);
+    const replica = { isStopped: false };
+    let sent = 0;
+    async function* long(): AsyncIterable<Uint8Array> {
+      while (sent < 100) {
+        replica.isStopped = ++sent >= 3;
+        yield new Uint8Array(1_000);
+      }
+    }
+
+    const staged = world.settle(staging.stage({ group: GROUP, index: 9 }, long(), replica));
+
+    await expect(staged).rejects.toThrow("the replica does not run");
+    expect([sent, disk.list()]).toEqual([3, []]);
+  });
+
   async function* parts(): AsyncIterable<Uint8Array> {
     yield new Uint8Array(3_000).fill(1);
     yield new Uint8Array(0);
