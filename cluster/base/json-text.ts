@@ -204,7 +204,7 @@ class Scanner {
     this.#pass(SPACE);
     const start = this.#at;
     const first = this.next();
-    for (let depth = first === "{" || first === "[" ? 1 : 0; depth > 0; ) {
+    for (let depth = first === "{" || first === "[" ? 1 : 0; depth > 0;) {
       this.#pass(INNER);
       const character = this.#text[this.#at];
       if (character === '"') this.#passString();

@@ -241,9 +241,7 @@ const FOR_MEMBERS = {
 
 /** Name of an RPC service on the node port, which serves other nodes and tools. */
 export type NodeRpcServiceName =
-  | keyof typeof FOR_JOINING
-  | keyof typeof FOR_TOOLS
-  | keyof typeof FOR_MEMBERS;
+  keyof typeof FOR_JOINING | keyof typeof FOR_TOOLS | keyof typeof FOR_MEMBERS;
 
 /**
  * Name of an RPC service that tools such as the CLI may call. `tool-requests.ts` declares each

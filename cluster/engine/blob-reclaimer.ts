@@ -126,7 +126,7 @@ export class BlobReclaimer {
   async #compact(lastFile: number, tableBytes: number): Promise<boolean> {
     const session = this.#session;
     const hasSnapshots = (await this.#read("num-snapshots")) > 0;
-    for (let start = 0n; start < LAST_KEY; ) {
+    for (let start = 0n; start < LAST_KEY;) {
       const end = await this.#endOfStep(start);
       const files = await this.#listFiles();
       if ((await this.#spareBytes(tableBytes)) < 0 || this.#isClosed) return false;

@@ -333,7 +333,7 @@ export class RocksDbSnapshot extends SessionReader implements KeyValueSnapshot {
    */
   async *#iterateFew({ start, end }: KeyRange): AsyncGenerator<KeyValueRow> {
     let next = start;
-    for (let capacity = 1; ; ) {
+    for (let capacity = 1; ;) {
       const limit = capacity * FEW_READS_MAX;
       const range = nativeRange({ start: next, end }, { limit }, capacity);
       const rows = await this.collect(range, FEW_BYTES_MAX);
@@ -481,7 +481,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
     let count = 0;
     for (const { batch } of writes) count += batch.count;
     if (count === 0) return;
-    for (let unexplained = 0; ; ) {
+    for (let unexplained = 0; ;) {
       const native = this.session.write({ capacity: count, autoDestroy: true });
       for (const { batch } of writes) addOperations(native, batch);
       try {

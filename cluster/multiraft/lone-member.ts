@@ -43,7 +43,7 @@ export function isLoneVoter(
 }
 
 function firstChange(log: GroupLog, from: number): number | undefined {
-  for (let next = from; next <= log.lastIndex(); ) {
+  for (let next = from; next <= log.lastIndex();) {
     const entries = read(log, next, PAGE_BYTES);
     const change = entries.find(({ type }) => isConfChange(type));
     if (change !== undefined) return change.index;

@@ -100,7 +100,7 @@ export class ImageExchange {
     const { group } = replica;
     const waiting: WaitingReplica = { replica, isReceiving: false, hasImage: false };
     this.#waiting.set(group, waiting);
-    for (let turn = group; !waiting.hasImage && !replica.isStopped; ) {
+    for (let turn = group; !waiting.hasImage && !replica.isStopped;) {
       const sources = sourcesOf(replica);
       const source = sources[turn % sources.length];
       try {

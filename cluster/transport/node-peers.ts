@@ -32,12 +32,7 @@ export type PeerState = "unused" | "connecting" | "up" | "down";
  *   Everything in flight is lost, including Raft messages.
  */
 export type PeerChangeCause =
-  | "connected"
-  | "reconnected"
-  | "refused"
-  | "silent"
-  | "restarted"
-  | "removed";
+  "connected" | "reconnected" | "refused" | "silent" | "restarted" | "removed";
 
 /** A peer went up or down, or messages to it were lost. */
 export interface PeerChange {

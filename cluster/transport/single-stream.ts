@@ -244,7 +244,7 @@ export class SingleStream {
 
   /** Copies each message once, since the buffers of the socket and the parser are reused. */
   #takeData(buffer: Buffer, from: number, to: number): void {
-    for (let at = from; at < to && !this.#isEnded; ) {
+    for (let at = from; at < to && !this.#isEnded;) {
       const isAtStart = this.#isInPrefix && this.#filledBytes === 0;
       const start = at + PREFIX_BYTES;
       const end = isAtStart && start <= to ? start + sizeAt(buffer, at) : Infinity;

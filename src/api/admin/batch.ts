@@ -5,8 +5,7 @@ import { AdminError } from "./admin-error.ts";
 export const BATCH_IDS_MAX = 1_000;
 
 type Parsed<Id> =
-  | { readonly ok: true; readonly value: Id }
-  | { readonly ok: false; readonly error: string };
+  { readonly ok: true; readonly value: Id } | { readonly ok: false; readonly error: string };
 
 /** Returns the schema of the id list in a batch request's body. */
 export function batchIdsSchema<Id>(parse: (text: string) => Parsed<Id>) {

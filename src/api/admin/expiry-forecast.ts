@@ -48,7 +48,7 @@ export async function forecastObjectExpiry(
   let [index, next] = [0, first];
   let counts: ExpiryCounts = { objects: 0, at_once: 0, later: [], is_walking: false };
   let partitionId = partitionIds[index];
-  for (let rowCount = 0; partitionId !== undefined && rowCount < PAGE_ROWS_MAX; ) {
+  for (let rowCount = 0; partitionId !== undefined && rowCount < PAGE_ROWS_MAX;) {
     const request = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
     const bytes = await queryPartition(inspection, "console.expiry", request);
     const answer = decodeJson<ObjectExpiryResponse>(bytes as Uint8Array);

@@ -82,7 +82,7 @@ export async function findArchivedCutAt(
 ): Promise<ArchivedCutSearchResult> {
   let result: ArchivedCutSearchResult = { next: "end" };
   const last = (await findLastSegment(store, from.chain)) ?? -1;
-  for (let [low, high] = [from.segment, last]; low <= high; ) {
+  for (let [low, high] = [from.segment, last]; low <= high;) {
     const position = { chain: from.chain, segment: Math.floor((low + high) / 2) };
     const segment = await readSegment(store, position).catch(unreadableOf);
     const cuts = segment instanceof ServerError ? [] : segment.cuts;

@@ -129,7 +129,7 @@ export async function readDocumentsToBackUp(
     const documents = await Promise.all(names.map((name) => metadata.get(name)));
     return documents.filter((document) => document !== undefined);
   };
-  for (let before = await read(); ; ) {
+  for (let before = await read(); ;) {
     const documents = await read();
     if (documentVersionsKey(documents) === documentVersionsKey(before)) return documents;
     before = documents;

@@ -174,7 +174,7 @@ function followCommand(): Command {
       cursorFile === undefined ? undefined : await readCursorFile(cursorFile, from, warn);
     let cursor = saved ?? from;
     const query = { services: service?.join(","), wait: once ? undefined : "5s" };
-    for (let state: "new" | "reading" | "retrying" = "new"; ; ) {
+    for (let state: "new" | "reading" | "retrying" = "new"; ;) {
       let page: Buffer;
       try {
         // Do not long-poll in the first request. It resolves the start "now" to a cursor at once,

@@ -96,7 +96,7 @@ export function searchCommand(): Command {
 async function searchPayloads(run: CommandRun, text: string, limit: number) {
   const found = new Map<string, ListedInvocation>();
   const show = printFilterWord("contains", [text]);
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const rest = Math.min(PAGE_MAX, limit - found.size);
     const page = await fetchInvocationPage(run, { show, about: true, after, limit: rest });
     for (const row of page.invocations) found.set(row.id, row);

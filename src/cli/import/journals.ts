@@ -68,7 +68,7 @@ export async function loadJournalsInBatches<Row extends Owner>(
   rows: readonly Row[],
   take: (some: readonly RowWithJournal<Row>[]) => Promise<void>,
 ): Promise<void> {
-  for (let [from, count] = [0, rows.length]; from < rows.length; ) {
+  for (let [from, count] = [0, rows.length]; from < rows.length;) {
     const some = rows.slice(from, from + count);
     const journals = await readJournals(source, some).catch((error) =>
       error === TOO_MUCH ? undefined : Promise.reject(error),

@@ -127,7 +127,7 @@ async function holdRemaining(
       expected.set(id, isKept ? parseAwaitedFuture(future) : undefined);
     }
     await source.operate("resume", [...expected.keys()]);
-    for (let idleMs = 0; expected.size > 0 && idleMs < SETTLE_MS; ) {
+    for (let idleMs = 0; expected.size > 0 && idleMs < SETTLE_MS;) {
       const { size } = expected;
       await run.environment.pause(ARRIVAL_POLL_MS);
       idleMs = expected.size < size ? 0 : idleMs + ARRIVAL_POLL_MS;

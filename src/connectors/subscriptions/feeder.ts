@@ -180,7 +180,7 @@ export class SourceRecordIngester {
    */
   async #handOver(delivery: Delivery, records: readonly StreamRecord[]) {
     const { stream, durable, admitted } = delivery;
-    for (let rest = records.filter(({ offset }) => !durable.has(offset)); rest.length > 0; ) {
+    for (let rest = records.filter(({ offset }) => !durable.has(offset)); rest.length > 0;) {
       let { calls, poison } = this.#read(rest);
       if (poison !== undefined && UNREGISTERED.has(poison.code)) {
         await this.#options.refreshSchema();

@@ -65,8 +65,7 @@ export async function listDeployments(signal: AbortSignal): Promise<readonly Dep
 
 /** A deployment's URI, or its Lambda function. */
 export type DeploymentAddress =
-  | { readonly uri: string }
-  | { readonly arn: string; readonly assume_role_arn: string };
+  { readonly uri: string } | { readonly arn: string; readonly assume_role_arn: string };
 
 /** The options of a gradual release: either a fixed share, or steps that Stet advances through. */
 export type GradualReleaseOptions = { readonly auto_rollback: boolean } & (

@@ -130,13 +130,7 @@ export interface MoveBackRequest {
  * - `left-paused`: the request has paused it, or may have, and could not resume it.
  */
 export type MoveOutcome =
-  | "movable"
-  | "moved"
-  | "incompatible"
-  | "kept-paused"
-  | "skipped"
-  | "ended"
-  | "left-paused";
+  "movable" | "moved" | "incompatible" | "kept-paused" | "skipped" | "ended" | "left-paused";
 
 export interface InvocationMove {
   readonly id: string;

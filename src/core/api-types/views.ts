@@ -453,8 +453,7 @@ export interface StateValue {
 
 /** A waiter for a lock: an invocation, or a change of the state by an operator. */
 export type LockWaiterView =
-  | ({ readonly kind: "invocation" } & InvocationLink)
-  | { readonly kind: "state-change" };
+  ({ readonly kind: "invocation" } & InvocationLink) | { readonly kind: "state-change" };
 
 export interface PromiseView {
   readonly name: string;

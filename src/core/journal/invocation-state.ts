@@ -35,9 +35,7 @@ export function displayStateOf(
 
 /** The status in Restate's terms, which SQL and gRPC report. */
 export type RestateStatus =
-  | Exclude<InvocationStatus["kind"], "inboxed" | "invoked">
-  | AttemptProgress["phase"]
-  | "pending";
+  Exclude<InvocationStatus["kind"], "inboxed" | "invoked"> | AttemptProgress["phase"] | "pending";
 
 export function restateStatusOf(
   status: InvocationStatus,

@@ -95,12 +95,7 @@ export interface RetentionExpiry {
  * cluster can read (`ruleCodec`).
  */
 export type PartitionRule =
-  | LimitRule
-  | PausedQueueRule
-  | EventRule
-  | ObjectCatalogueRule
-  | WaitsFeatureRule
-  | LineageRule;
+  LimitRule | PausedQueueRule | EventRule | ObjectCatalogueRule | WaitsFeatureRule | LineageRule;
 
 /** Limits how many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {

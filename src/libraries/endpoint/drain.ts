@@ -25,7 +25,7 @@ export async function drain(connection: DialIn, options: DrainOptions): Promise<
   void connection.close().then(() => closed.abort());
   const over = AbortSignal.any([closed.signal, hurry ?? closed.signal]);
   const endMs = performance.now() + shutdownTimeoutMs;
-  for (let leftMs = shutdownTimeoutMs; leftMs > 0 && !over.aborted; ) {
+  for (let leftMs = shutdownTimeoutMs; leftMs > 0 && !over.aborted;) {
     const running = having("running");
     if (running.length > 0) {
       const left = formatDuration(leftMs < 1_000 ? leftMs : Math.round(leftMs / 1_000) * 1_000);

@@ -19,8 +19,7 @@ import { type Handler, type SdkParts, toSdk, withOptions } from "./sdk-definitio
 /** Keeps the compiler from inferring a handler's input from the place where the handler is used. */
 type Given<Input> = [Input] extends [infer Parameters extends unknown[]] ? Parameters : never;
 type TenantOf<Scope> =
-  | ([Extract<Scope, "none" | "inherit" | "shared">] extends [never] ? never : undefined)
-  | string;
+  ([Extract<Scope, "none" | "inherit" | "shared">] extends [never] ? never : undefined) | string;
 
 /** Workflow handlers other than `run` are shared. As a method, this type also accepts `run`. */
 interface WorkflowHandlers<TState extends restate.TypedState, Tenant> {

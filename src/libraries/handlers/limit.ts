@@ -107,8 +107,7 @@ export interface LimitLevel<Unit extends string = string, Key = string> {
 
 /** A limit that needs no key, or one whose keys have the type `Key`. */
 export type SelectedLimit<Unit extends string = string, Key = string> =
-  | Omit<Limit<Unit, [], false>, "of">
-  | LimitLevel<Unit, Key>;
+  Omit<Limit<Unit, [], false>, "of"> | LimitLevel<Unit, Key>;
 
 const BUDGET_PERIODS = { hour: "1h", day: "1d", month: "1mo" } as const;
 

@@ -201,7 +201,7 @@ export class Loop implements SdkListener {
     try {
       await this.#deliver();
       this.#isAfterIdle = false;
-      for (let turnMs = Date.now(); !this.#isOver; ) {
+      for (let turnMs = Date.now(); !this.#isOver;) {
         const waits = this.#listWaits();
         if (waits.length === 0 && this.#fault === undefined) return this.#idle();
         if (!(await this.#advance(waits))) await this.#wait(waits);

@@ -31,10 +31,7 @@ type Member<Name extends string> = Name extends `${string}${" " | "." | "="}${st
 
 /** A value of a call: a part of its input, its scope, its object's key, or a header. */
 export type Field<Input> =
-  | `{$${Steps<Input, Scalar>}}`
-  | "{scope}"
-  | "{key}"
-  | `{header.${string}}`;
+  `{$${Steps<Input, Scalar>}}` | "{scope}" | "{key}" | `{header.${string}}`;
 
 /** A fixed amount, or the path of a number in a value. */
 export type Amount<Value> = number | `{$${Steps<Value, number>}}`;

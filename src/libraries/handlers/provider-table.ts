@@ -67,7 +67,7 @@ type Members = Readonly<Record<string, unknown>>;
 export function sortError(thrown: unknown, hasCost: boolean): Sorted | undefined {
   const chain: Members[] = [];
   // The AI SDK reports the last of its own retries as `lastError`.
-  for (let error = thrown; isObject(error) && chain.length < CAUSES_MAX; ) {
+  for (let error = thrown; isObject(error) && chain.length < CAUSES_MAX;) {
     chain.push(error);
     error = error["lastError"] ?? error["cause"];
   }

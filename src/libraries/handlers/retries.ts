@@ -68,7 +68,7 @@ export function runnerOf(runner: Runner): RunStep {
     const { maxRetryAttempts } = retries;
     const policy = maxRetryAttempts === undefined ? undefined : policyOf(runner, maxRetryAttempts);
     const options = { ...(policy === undefined ? retries : { maxRetryAttempts: 1 }), serde };
-    for (let before: Progress | undefined; ; ) {
+    for (let before: Progress | undefined; ;) {
       // Only a run that the journal has already can be one that was lost.
       const lost = job?.rounds.loop.isReplaying ? countOf(context, "stet-lost-attempts") : 0;
       const once = async () => {

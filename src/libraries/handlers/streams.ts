@@ -173,7 +173,7 @@ function* readAll<Message>(
   start: string | undefined,
 ): Operation<Message[]> {
   const pages: Message[][] = [];
-  for (let offset = start; ; ) {
+  for (let offset = start; ;) {
     const call = streamCall(stream, "read", { offset, wait: false });
     const page = yield* wait(context.genericCall<object, StreamPage<Message>>(call));
     pages.push(page.messages);

@@ -10,12 +10,7 @@ import { type Budget, type BudgetJson, budgetOf } from "#libraries/client/budget
  * - `unreachable`: no node has answered. A call may have run all the same.
  */
 export type StetErrorKind =
-  | "unauthorized"
-  | "forbidden"
-  | "not-found"
-  | "refused"
-  | "failed"
-  | "unreachable";
+  "unauthorized" | "forbidden" | "not-found" | "refused" | "failed" | "unreachable";
 
 interface Details {
   readonly status?: number;

@@ -8,13 +8,11 @@ import { backOff, untilAborted } from "./waits.ts";
 
 /** The URL of a stream, or the result of a handler's `share`, which types its messages. */
 export type StreamAddress<Message = unknown> =
-  | string
-  | { readonly url: string; readonly "~message"?: Message };
+  string | { readonly url: string; readonly "~message"?: Message };
 
 /** An address, or a function that returns a new one each time, and so can renew a token. */
 export type StreamSource<Message = unknown> =
-  | StreamAddress<Message>
-  | (() => StreamAddress<Message> | Promise<StreamAddress<Message>>);
+  StreamAddress<Message> | (() => StreamAddress<Message> | Promise<StreamAddress<Message>>);
 
 export interface FollowOptions {
   /** Ends the loop, without an error. */

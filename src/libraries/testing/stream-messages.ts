@@ -10,7 +10,7 @@ export async function readStreamMessages(
   const address = parseStreamAddress(name);
   if (typeof address === "string") throw failure(address);
   const pages: unknown[][] = [];
-  for (let offset: string | null = "-1"; offset !== null; ) {
+  for (let offset: string | null = "-1"; offset !== null;) {
     const query: URLSearchParams = new URLSearchParams({ offset, view });
     const response = await fetch(`${ingressUrl}${streamPathOf(address)}?${query}`);
     const { ok, headers } = response;

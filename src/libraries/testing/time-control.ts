@@ -90,7 +90,7 @@ export class ServerTimeControl implements TimeControl {
   }
 
   async #pass(spanMs: number, reason: object): Promise<void> {
-    for (let leftMs = spanMs; leftMs > 0; ) {
+    for (let leftMs = spanMs; leftMs > 0;) {
       const leapMs = Math.max(0, Math.min(leftMs, this.#nextDueMs() - this.#time.nowMs()));
       await this.#time.leap(leapMs);
       await this.#settleStopped(reason);
@@ -125,7 +125,7 @@ export class ServerTimeControl implements TimeControl {
   async #settle(onSlow?: () => void): Promise<void> {
     let polledAtMs = performance.now();
     let waitedMs = 0;
-    for (let quietTurns = 0; quietTurns < QUIET_TURNS; ) {
+    for (let quietTurns = 0; quietTurns < QUIET_TURNS;) {
       const rests = quietTurns === 0 && waitedMs > REST_AFTER_MS;
       await new Promise((resolve) =>
         rests ? setTimeout(resolve, 1).unref() : setImmediate(resolve),

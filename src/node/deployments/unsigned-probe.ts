@@ -8,8 +8,7 @@ import { parseDeploymentAddress, type ResolvedDeployment } from "#runtime/schema
 
 /** What an unsigned request has shown. `open` means that the deployment has sent its manifest. */
 export type ProbeResult =
-  | { readonly kind: "open" | "closed" }
-  | { readonly kind: "unknown"; readonly reason: string };
+  { readonly kind: "open" | "closed" } | { readonly kind: "unknown"; readonly reason: string };
 
 /** The statuses below 500 with which a server puts a request off, instead of refusing it. */
 const TRY_LATER: readonly number[] = [408, 425, 429];

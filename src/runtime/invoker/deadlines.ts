@@ -85,7 +85,7 @@ export class Deadlines {
     const nowMs = this.#clock.monotonicMs();
     // Remove all due items first, since a callback may schedule an item for the current time again.
     const due: Deadline[] = [];
-    for (let item = this.#heap.first; item !== undefined && item.dueMs <= nowMs; ) {
+    for (let item = this.#heap.first; item !== undefined && item.dueMs <= nowMs;) {
       this.cancel(item);
       due.push(item);
       item = this.#heap.first;

@@ -21,8 +21,7 @@ export type HandoverToken = number;
 
 /** With `passAppBound`, an attempt that waits for a slot of its app starts without one. */
 export type SlotClaim =
-  | { readonly isHeld: true }
-  | { readonly isHeld: false; passAppBound(): void };
+  { readonly isHeld: true } | { readonly isHeld: false; passAppBound(): void };
 
 /** An invocation that is handed over, to run until it suspends, ends or pauses. */
 export interface InvocationHandover {

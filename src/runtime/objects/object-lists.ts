@@ -19,8 +19,7 @@ import { encodeListCursor, validateListQuery } from "./read-query.ts";
 
 /** The scopes whose objects are listed. `scope: undefined` selects objects without a scope. */
 export type ListedScopes =
-  | ({ readonly scope: string | undefined } & Pick<PartitionListQuery, "keys">)
-  | "all-scopes";
+  ({ readonly scope: string | undefined } & Pick<PartitionListQuery, "keys">) | "all-scopes";
 
 type ListQuery = Omit<PartitionListQuery, "space">;
 

@@ -128,7 +128,7 @@ async function readPositions(
   if (field === undefined) return { positions, bytesLeft, isAll: true };
   const prefix = indexFieldPrefix(store.partitionId, field.number);
   const skipped = prefix.length + space.length + 1;
-  for (let { from, to } = bounds; from < to; ) {
+  for (let { from, to } = bounds; from < to;) {
     const range = {
       start: indexEntryKey(prefix, space, from),
       end: indexEntryKey(prefix, space, to),

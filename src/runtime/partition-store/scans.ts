@@ -284,7 +284,7 @@ export class PartitionTables {
    */
   async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
     const start = concat(tablePrefix(this.#partitionId, TABLES.journal), id);
-    for (let end = prefixEnd(start); ; ) {
+    for (let end = prefixEnd(start); ;) {
       const options = { reverse: true, limit: LATEST_CHUNKS };
       const rows = await this.#reader.scan({ start, end }, options);
       for (const { value } of rows) yield* decode(journalChunkCodec, value).entries.toReversed();

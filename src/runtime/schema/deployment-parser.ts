@@ -37,7 +37,7 @@ export class DeploymentParser {
   #cutKnownLists(json: string) {
     const lists: unknown[] = [];
     let [shortened, copied] = ["", 0];
-    for (const keys = new RegExp(HANDLERS); keys.test(json); ) {
+    for (const keys = new RegExp(HANDLERS); keys.test(json);) {
       const start = keys.lastIndex;
       const nameStart = json.lastIndexOf(NAME, start) + NAME.length;
       const known = this.#lastByService.get(json.slice(nameStart, json.indexOf('"', nameStart)));

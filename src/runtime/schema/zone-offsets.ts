@@ -51,7 +51,7 @@ function readerOf(timeZone: string): ((atMs: number) => number) | undefined {
 function transitions(minutesAt: (atMs: number) => number, fromMs: number, toMs: number) {
   let minutes = minutesAt(fromMs);
   const offsets: ZoneOffset[] = [{ fromMs, minutes }];
-  for (let beforeMs = fromMs; beforeMs < toMs; ) {
+  for (let beforeMs = fromMs; beforeMs < toMs;) {
     let afterMs = beforeMs + STEP_MS;
     if (minutesAt(afterMs) !== minutes) {
       while (afterMs - beforeMs > MINUTE_MS) {

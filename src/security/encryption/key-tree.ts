@@ -51,7 +51,7 @@ export class KeyTree {
   constructor(packed: PackedKeyTree) {
     const bytes = Buffer.from(packed.buffer, packed.byteOffset, packed.length);
     this.#packed = bytes;
-    for (let from = 0n, start = 1; from <= LEAF_COUNT; ) {
+    for (let from = 0n, start = 1; from <= LEAF_COUNT;) {
       const end = start + bytes.readUInt8(start - 1) * SECRET_BYTES;
       const to = end === bytes.length ? LEAF_COUNT : bytes.readBigUInt64BE(end);
       this.#runs.push({ from, to, start, end });

@@ -22,7 +22,7 @@ export function certificateChainOf(
   authorities: readonly X509Certificate[] = [],
 ): readonly X509Certificate[] {
   const chain = [own];
-  for (let last = own; !hasIssued(last, last); ) {
+  for (let last = own; !hasIssued(last, last);) {
     const issuerAmong = (candidates: readonly X509Certificate[]) =>
       candidates
         .filter((each) => !chain.includes(each) && hasIssued(each, last))

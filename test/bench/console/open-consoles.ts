@@ -35,7 +35,7 @@ export function openConsoles(admin: string, views: readonly View[]): () => reado
   const { signal } = closing;
   const keep = async (asked: Asked, onNews: () => void): Promise<void> => {
     const { every } = asked;
-    for (let etag: string | null = null; ; ) {
+    for (let etag: string | null = null; ;) {
       const answer = await ask(admin, asked, { etag, signal });
       if (every === undefined) return;
       if (every === "live" && answer.text !== "") onNews();

@@ -33,7 +33,7 @@ export class Pages {
       if (${isThere}) window.answeredAtMs ??= performance.now();
     }).observe(document, { childList: true, subtree: true, characterData: true })`);
     await page.goto(this.#ui + path, { waitUntil: "commit" });
-    for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + TIMEOUT_MS; performance.now() < endMs;) {
       await sleep(LOOK_MS);
       const tookMs: unknown = await page.evaluate("window.answeredAtMs");
       if (typeof tookMs === "number") return { page, tookMs };

@@ -53,7 +53,7 @@ export async function storeInvocations(options: StoredOptions): Promise<void> {
   const engine = await openRocksDbEngine(directory);
   const id = new Uint8Array(24);
   const view = new DataView(id.buffer);
-  for (let stored = 0; stored < count; ) {
+  for (let stored = 0; stored < count;) {
     const batch = new WriteBatch();
     for (; batch.count < BATCH_ROWS && stored < count; stored++) {
       for (let at = 0; at < id.length; at += 4) view.setUint32(at, mixed(stored * 8 + at));

@@ -38,8 +38,7 @@ export type DeploymentReport =
 
 /** Told to a deployment. */
 export type DeploymentRequest =
-  | { readonly kind: "readArrivals" }
-  | { readonly kind: "resetArrivals" };
+  { readonly kind: "readArrivals" } | { readonly kind: "resetArrivals" };
 
 let arrivals: Arrivals = { count: 0, firstMs: 0, lastMs: 0 };
 

@@ -169,7 +169,7 @@ async function expireAll(): Promise<void> {
   await admin(`services/${SERVICES.counter}`, { expires_after: "30d" });
   const peakMib = () => Math.round(peakBytes(server.pid) / 2 ** 20);
   let warmMib = 0;
-  for (let count = 0, idleRounds = 0; count < COUNT; ) {
+  for (let count = 0, idleRounds = 0; count < COUNT;) {
     await sleep(ROUND_MS);
     const before = count;
     count = await expiredCount();

@@ -118,7 +118,7 @@ async function measure(parties: Parties, names: Names): Promise<Measured> {
 
 /** The partitions of the original answer one after the other when it has started on old data. */
 async function whenComplete(server: Server, count: number): Promise<void> {
-  for (let found = 0; found < count; ) {
+  for (let found = 0; found < count;) {
     await sleep(1_000);
     const answer = await ask(server, "SELECT count(*) AS n FROM sys_invocation").catch(() => null);
     found = Number(answer?.rows[0]?.["n"] ?? 0);

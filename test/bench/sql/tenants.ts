@@ -28,7 +28,7 @@ const REQUESTS = [
 
 async function fill(store: string): Promise<void> {
   const engine = await openRocksDbEngine(store);
-  for (let at = 0; at < Number(count); ) {
+  for (let at = 0; at < Number(count);) {
     const batch = new WriteBatch();
     for (; batch.count < 5_000 && at < Number(count); at++) {
       const scope = `tenant-${Math.floor(at / OBJECTS_OF_TENANT)}`;
@@ -46,7 +46,7 @@ async function ask({ adminPort }: Server, request: string): Promise<boolean> {
   const url = `http://127.0.0.1:${adminPort}`;
   const headers = { "content-type": "application/json", accept: "application/json" };
   const query = { method: "POST", headers, body: JSON.stringify({ query: request }) };
-  for (let after = ""; ; ) {
+  for (let after = ""; ;) {
     const answer = await (request.startsWith("/")
       ? fetch(`${url}${request}${after}`)
       : fetch(`${url}/query`, query));

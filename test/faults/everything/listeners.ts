@@ -123,7 +123,7 @@ export class FeedReader {
 
   /** Reads all that there is; returns the refusal if there is one. */
   async catchUp(): Promise<string | undefined> {
-    for (let isCurrent = false; !isCurrent; ) {
+    for (let isCurrent = false; !isCurrent;) {
       const { status, text } = await this.#ask(`stet/change-feed/changes?cursor=${this.#cursor}`);
       if (status !== 200) return `${status} ${text}`;
       const lines = text

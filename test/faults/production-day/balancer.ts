@@ -63,7 +63,7 @@ export class Readiness {
       while (!(await this.#passes(startup))) await sleep(startup.periodSeconds * 1_000);
       await isDelayOver;
       // A new process is a new container, whose probes begin again.
-      for (let contrary = 0; this.node.process.pid === pid; ) {
+      for (let contrary = 0; this.node.process.pid === pid;) {
         const period = sleep(readiness.periodSeconds * 1_000);
         contrary = (await this.#passes(readiness)) === this.isReady ? 0 : contrary + 1;
         if (contrary >= (this.isReady ? readiness.failureThreshold : readiness.successThreshold)) {

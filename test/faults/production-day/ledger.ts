@@ -110,7 +110,7 @@ export class Ledger {
   }
 
   #read(): void {
-    for (let bytes = 1; bytes > 0; ) {
+    for (let bytes = 1; bytes > 0;) {
       // A descriptor keeps its position, so this reads only what is new.
       bytes = readSync(this.#file, this.#buffer);
       const lines = (this.#unfinishedLine + this.#buffer.toString("latin1", 0, bytes)).split("\n");

@@ -197,7 +197,7 @@ export function ask(visitor: User, words: number, tokens = words): Promise<void>
 
 async function follow({ client, login }: User, stream: string): Promise<readonly string[]> {
   const shown: string[] = [];
-  for (let offset: unknown = "-1"; ; ) {
+  for (let offset: unknown = "-1"; ;) {
     const path = `${stream}?offset=${offset}&live=long-poll`;
     const { status, headers, text } = await client.send(path, { method: "GET", ...login });
     if (status >= 300) throw new Error(`the stream answers ${status} ${text}`);

@@ -94,7 +94,7 @@ export async function readAll(
   token = "",
 ): Promise<{ readonly changes: Line[]; readonly cursor: string }> {
   const changes: Line[] = [];
-  for (let cursor = from; ; ) {
+  for (let cursor = from; ;) {
     const url = `${node.admin}/stet/change-feed/changes?cursor=${cursor}`;
     const answer = await send(url, undefined, { method: "GET", token });
     if (!answer.ok) throw new Error(`${answer.headers.get("stet-error")}: ${await answer.text()}`);

@@ -49,7 +49,7 @@ function testLists(): void {
     await Promise.all(all.map((stream) => create(stream)));
     const inPages = async (query: string) => {
       const found: string[] = [];
-      for (let after = ""; ; ) {
+      for (let after = ""; ;) {
         const { streams, next_page } = await read<StreamList>(`?limit=1${query}${after}`);
         found.push(...streams.map(({ stream }) => stream));
         if (next_page === null) return found.sort();

@@ -63,7 +63,7 @@ async function start() {
 
 function partsOf(bytes: Buffer) {
   const parts = [];
-  for (let start = PREFIX_BYTES; start <= bytes.length; ) {
+  for (let start = PREFIX_BYTES; start <= bytes.length;) {
     const end = start + bytes.readUInt32BE(start - 4);
     if (end <= bytes.length) parts.push(dialInPartCodec.decode(bytes.subarray(start, end)));
     start = end + PREFIX_BYTES;

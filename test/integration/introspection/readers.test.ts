@@ -140,7 +140,7 @@ describe("a token with limits", () => {
   test.each([1, 2])("gets full pages of %d objects, whose cursors name its own", async (limit) => {
     await fill(`others${limit}`);
     const keys: string[] = [];
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const path = `/stet/objects/Orders?limit=${limit}${after && `&after=${after}`}`;
       const { objects, next_page }: ObjectList = JSON.parse((await ask("reader", path)).text);
       keys.push(...objects.map(({ key }) => key));

@@ -77,7 +77,7 @@ class RandomLife {
 
 /** Rows when nothing happens any more: attempts begin and end on their own. */
 async function rowsAtRest(scanned: Introspection) {
-  for (let before = ""; ; ) {
+  for (let before = ""; ;) {
     const rows = await rowsOf(scanned, ALL);
     const now = JSON.stringify(rows);
     if (now === before) return rows;

@@ -105,7 +105,7 @@ describe.each([
     await burst(pods, 12);
     for (const pod of pods) pod.calls = 0;
 
-    for (let open = 0; open < 60; ) {
+    for (let open = 0; open < 60;) {
       skippedMs += 20;
       const recorder = await call("/hold");
       if (recorder.status === 200) open++;
@@ -432,7 +432,7 @@ describe.each([
     sick.calls = 0;
     const isSettled = () => transport.stats().connecting === 0;
 
-    for (let open = 0; open < 24; ) {
+    for (let open = 0; open < 24;) {
       skippedMs += 20;
       const recorder = await call("/hold");
       if (recorder.status === 200) open++;

@@ -79,7 +79,7 @@ function resolve(node: TestNode, awakeable: string): Promise<Response> {
 
 /** Until the partition holds all its messages for delivered. */
 async function allDelivered(node: TestNode, partitionId: number): Promise<void> {
-  for (let count = 1; count > 0; ) {
+  for (let count = 1; count > 0;) {
     await node.partitions.flush();
     count = 0;
     for await (const _ of node.partitions.tables(partitionId).outbox()) count++;

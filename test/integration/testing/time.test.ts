@@ -32,7 +32,7 @@ const quotes = restate.object({
     },
     slowly: async (context: restate.ObjectContext) => {
       const watchClock = async (): Promise<string> => {
-        for (const endMs = Date.now() + 10; Date.now() < endMs; ) await pause(5);
+        for (const endMs = Date.now() + 10; Date.now() < endMs;) await pause(5);
         return "slow";
       };
       context.set("quote", await context.run("ask", watchClock));

@@ -240,7 +240,7 @@ export class FeatureSimulation {
     const [random, { receiver }] = [this.#random, this.#outside];
     const moves = [() => cluster.grow(), () => cluster.faults.drain(random.pick(cluster.servers))];
     for (const move of moves) world.after(random.nextBelow(durationMs / 2), move);
-    for (const endMs = world.nowMs + durationMs; world.nowMs < endMs; ) {
+    for (const endMs = world.nowMs + durationMs; world.nowMs < endMs;) {
       await world.runFor(random.between(200, 2_000));
       cluster.faults.act();
       if (random.oneIn(3)) storeFaults.failOneIn = random.pick([0, 0, 1, 10, 100]);

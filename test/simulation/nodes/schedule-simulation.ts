@@ -191,7 +191,7 @@ export class ScheduleSimulation {
   async #passUntil(lastMs: number, unit: "minute" | "day", step: () => Promise<void>) {
     const unitMs = unit === "minute" ? MINUTE_MS : DAY_MS;
     const [startMs, every] = [this.#world.wallMs, unit === "minute" ? 5 : 30];
-    for (let told = 0; this.#world.wallMs < lastMs; ) {
+    for (let told = 0; this.#world.wallMs < lastMs;) {
       await step();
       this.#cluster.faults.act();
       if (unit === "minute") this.#makeSpace();

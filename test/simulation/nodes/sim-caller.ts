@@ -147,7 +147,7 @@ export class SimCaller {
   /** States of all schedules. */
   async scheduleStates(): Promise<readonly string[]> {
     const states: string[] = [];
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const path = `/stet/schedules?limit=1000${after === "" ? "" : `&after=${after}`}`;
       const page = jsonOf(await this.request({ port: "admin", method: "GET", path }));
       const { schedules, next_page } = page as SchedulePage;

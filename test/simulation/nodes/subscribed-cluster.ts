@@ -144,7 +144,7 @@ export class SubscribedCluster {
 
   /** Lets time pass until the subscription has called everything, or has paused. */
   async whenAtRest(): Promise<SubscriptionStatus> {
-    for (const endMs = this.world.nowMs + ANSWER_MS; ; ) {
+    for (const endMs = this.world.nowMs + ANSWER_MS; ;) {
       this.cluster.startAll();
       await this.world.runFor(2_000);
       const status = await this.status();

@@ -39,7 +39,7 @@ export class SubscriptionSimulation {
     run.write(2, { isExpected: false, timestampMs: world.wallMs + DAY_MS });
     run.write(3, { isExpected: false });
     await run.subscribe({ "session.timeout.ms": "3000" });
-    for (const left = [...CHANGES]; left.length > 0; ) {
+    for (const left = [...CHANGES]; left.length > 0;) {
       const [change = "ids"] = left.splice(random.nextBelow(left.length), 1);
       await work(run, random);
       run.cluster.log(`Kafka changes: ${change}`);

@@ -102,7 +102,7 @@ export class ObjectSimulation {
     );
     const drawn = faults.kinds.filter((kind) => kind !== "clock" && random.oneIn(2));
     faults.kinds = [...drawn, ...USUAL_FAULTS];
-    for (const endMs = world.nowMs + random.between(6_000, 12_000); world.nowMs < endMs; ) {
+    for (const endMs = world.nowMs + random.between(6_000, 12_000); world.nowMs < endMs;) {
       await world.runFor(random.between(1, 2_000));
       if (random.oneIn(3)) cluster.startAll();
       faults.act();

@@ -27,7 +27,7 @@ export async function deleteAll(run: Run): Promise<void> {
   // A command also makes the audit log drop its old entries, which otherwise takes up to an hour.
   const patterns = Array.from(run.rules.keys(), (pattern) => ({ pattern }));
   await run.settle(run.administer("POST /stet/rules/bulk-delete", patterns));
-  for (const endMs = run.world.nowMs + RECOVERY_MS; ; ) {
+  for (const endMs = run.world.nowMs + RECOVERY_MS; ;) {
     await run.settle(run.pause(CLEANUP_MS / 4));
     const found = await run.settle(findRowsLeft(run));
     if (found.length === 0) return;

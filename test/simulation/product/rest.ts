@@ -146,7 +146,7 @@ class Judge {
   ) {
     [this.#run, this.#views, this.#budgets] = [run, views, budgets];
     // A call is excused only by calls that were excused before it, so no circle excuses itself.
-    for (let count = -1; count < this.#excused.size; ) {
+    for (let count = -1; count < this.#excused.size;) {
       count = this.#excused.size;
       for (const [call, view] of views) {
         const waits = view?.waiting_for ?? [];

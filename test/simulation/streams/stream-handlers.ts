@@ -80,7 +80,7 @@ async function check(attempt: SimAttempt, key: unknown): Promise<void> {
 /** Returns all that is committed, once the stream is closed. */
 async function follow(attempt: SimAttempt, key: unknown): Promise<unknown[]> {
   const all: unknown[] = [];
-  for (let page = { messages: [], offset: "-1", closed: false }; !page.closed; ) {
+  for (let page = { messages: [], offset: "-1", closed: false }; !page.closed;) {
     const target = { service, handler: "read", key: key as string };
     page = (await attempt.value(
       await attempt.call(target, { offset: page.offset }),

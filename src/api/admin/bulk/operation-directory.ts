@@ -17,8 +17,7 @@ export interface BulkOperationPeers {
 
 /** A request from one node to another about its bulk operations. */
 type PeerRequest =
-  | { readonly about: "all" }
-  | { readonly about: "view" | "stop" | "failed"; readonly id: string };
+  { readonly about: "all" } | { readonly about: "view" | "stop" | "failed"; readonly id: string };
 
 interface PeerResponses {
   readonly all: readonly BulkOperationStatus[];

@@ -110,7 +110,7 @@ async function readPage(
   { inspection, clock }: AdminServices,
   { signal, endMs }: { readonly signal: AbortSignal; readonly endMs: number },
 ): Promise<ObjectPageResponse> {
-  for (let { after } = partitionQuery; ; ) {
+  for (let { after } = partitionQuery; ;) {
     if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
     const found = await queryPartition(inspection, "console.objects", { ...partitionQuery, after });
     const page = decodeJson<ObjectPageResponse>(found ?? NOTHING);

@@ -120,7 +120,7 @@ async function readPage(
   { inspection, clock, queryTimeoutMs }: AdminServices,
   { signal, startMs }: { readonly signal: AbortSignal; readonly startMs: number },
 ): Promise<StreamPageResponse> {
-  for (let { after } = partitionQuery; ; ) {
+  for (let { after } = partitionQuery; ;) {
     if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
     const found = await queryPartition(inspection, "console.streams", { ...partitionQuery, after });
     const page = found === undefined ? { streams: [] } : decodeJson<StreamPageResponse>(found);

@@ -142,7 +142,7 @@ function promisesOf(
 
 function listenersOn(state: PartitionState, firstPage: number | undefined): number {
   let count = 0;
-  for (let page = firstPage; page !== undefined; ) {
+  for (let page = firstPage; page !== undefined;) {
     const sinks: readonly ResponseSink[] = state.sinkPages.get(page);
     const next = sinks.find((sink) => sink.kind === "page");
     count += sinks.length - (next === undefined ? 0 : 1);

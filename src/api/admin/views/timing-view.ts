@@ -44,7 +44,7 @@ async function readOne(id: InvocationId, { inspection }: AdminServices) {
 async function readCalled(root: InvocationTiming, services: AdminServices): Promise<Called> {
   const called = new Map<StepGroupTiming, InvocationTiming>();
   const calls = [...root.groups];
-  for (let reads = 0; reads < CALLED_MAX; ) {
+  for (let reads = 0; reads < CALLED_MAX;) {
     const group = calls.sort((left, right) => left.pathMs - right.pathMs).pop();
     if (group === undefined || group.pathMs < root.tookMs * CALL_SHARE_MIN) break;
     const id = group.longest?.calledId;

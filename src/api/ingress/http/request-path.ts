@@ -49,7 +49,7 @@ export function parseRequestPath(target: string): RequestPath {
 /** Returns the text after each slash. `split` would be slower, since it calls into V8's runtime. */
 function segmentsOf(path: string): string[] {
   const segments: string[] = [];
-  for (let slash = path.indexOf("/"); slash >= 0; ) {
+  for (let slash = path.indexOf("/"); slash >= 0;) {
     const start = slash + 1;
     slash = path.indexOf("/", start);
     segments.push(path.slice(start, slash < 0 ? path.length : slash));

@@ -49,13 +49,7 @@ const CHUNK_LINE = /^([0-9a-fA-F]{1,8})(?:[\t ]*;[\t\x20-\x7e\x80-\xff]*)?$/;
 const TRAILER_LINE = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+:[\t\x20-\x7e\x80-\xff]*$/;
 
 type State =
-  | "head"
-  | "fixed-body"
-  | "chunk-line"
-  | "chunk-data"
-  | "chunk-end"
-  | "trailer"
-  | "stopped";
+  "head" | "fixed-body" | "chunk-line" | "chunk-data" | "chunk-end" | "trailer" | "stopped";
 
 const EMPTY = Buffer.alloc(0);
 

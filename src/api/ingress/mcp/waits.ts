@@ -34,7 +34,7 @@ export async function followCall(
 ): Promise<CallState | undefined> {
   let latest: CallState | undefined = first ?? {};
   const follow = async (signal: AbortSignal) => {
-    for (let known = first && knownOf(first); ; ) {
+    for (let known = first && knownOf(first); ;) {
       const progress = await asked.environment.partitions.progress({ invocationId, known }, signal);
       if (signal.aborted) return;
       latest = progress;

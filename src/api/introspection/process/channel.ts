@@ -36,7 +36,7 @@ export class QueryProcessChannel<Sent, Received> {
   }
 
   #read(bytes: Buffer): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const target = this.#target;
       const count = bytes.copy(target, this.#filled, at);
       at += count;

@@ -130,7 +130,7 @@ export class JsonWriter {
   /** Writes valid UTF-8 as a string. */
   utf8(text: Uint8Array): this {
     this.ascii('"');
-    for (let at = 0, length = text.length; at < length; ) {
+    for (let at = 0, length = text.length; at < length;) {
       const last = Math.min(length, at + STEP_BYTES);
       this.#reserve((last - at) * ESCAPE_BYTES_MAX);
       const view = this.#view;

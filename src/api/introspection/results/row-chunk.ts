@@ -22,7 +22,7 @@ const ITEM_SIZE = 8;
 export function* splitEngineChunk(rows: DuckDBDataChunk): Iterable<RowChunk> {
   const { rowCount, columnCount } = rows;
   const vectors = Array.from({ length: columnCount }, (_none, at) => rows.getColumnVector(at));
-  for (let row = 0; row < rowCount; ) {
+  for (let row = 0; row < rowCount;) {
     const columns = vectors.map((): ResultValue[] => []);
     for (let size = 0; size < CHUNK_SIZE && row < rowCount; row++) {
       for (let index = 0; index < columnCount; index++) {

@@ -50,7 +50,7 @@ export class RowAppender {
   /** Appends whole rows, given by column. */
   append(columns: readonly (readonly Cell[])[]): void {
     const count = columns[0]?.length ?? 0;
-    for (let from = 0; from < count; ) {
+    for (let from = 0; from < count;) {
       const taken = Math.min(count - from, CHUNK_ROWS - this.#rowCount);
       for (const [index, buffer] of this.#buffers.entries()) {
         const cells = columns[index] ?? [];

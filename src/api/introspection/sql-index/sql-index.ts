@@ -399,7 +399,7 @@ export class SqlIndex {
   }
 
   async #fetchPartition(store: SqlIndexStore, partitionId: number, result: ReadResult) {
-    for (let isWhole = false; !isWhole; ) {
+    for (let isWhole = false; !isWhole;) {
       ({ isWhole } = await this.#request({ ask: "tell-all", partitionId }));
       await this.#mergeWhileReading(store, result);
     }

@@ -8,10 +8,7 @@ import type { InvocationDisplayState } from "#core/filter-words/index";
  * - a number from `timeSliceOf`: a change to the invocations that ended in that time slice
  */
 export type IndexChangeKind =
-  | InvocationDisplayState
-  | `no longer ${InvocationDisplayState}`
-  | "any"
-  | number;
+  InvocationDisplayState | `no longer ${InvocationDisplayState}` | "any" | number;
 
 /**
  * The length of the time slices by which cached counts of ended invocations are invalidated. It

@@ -92,7 +92,7 @@ function ignore(exitCode: number) {
 async function readSteps(client: AdminClient, id: string): Promise<readonly StepOutline[]> {
   const path = urlPath`/stet/invocations/${id}/journal`;
   const steps: StepOutline[] = [];
-  for (let from: number | null = 0; from !== null && steps.length <= STEPS_MAX; ) {
+  for (let from: number | null = 0; from !== null && steps.length <= STEPS_MAX;) {
     const page: JournalView | undefined = await client
       .call<JournalView>(path, { query: { from, preview: 0 } })
       .catch(ignore(EXIT_NOT_FOUND));

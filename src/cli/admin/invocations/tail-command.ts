@@ -143,7 +143,7 @@ class Tail {
   async #changed(): Promise<readonly ListedInvocation[]> {
     const fromMs = Math.max(this.#beganMs + 1, this.#seenMs - LATE_MS);
     const rows: ListedInvocation[] = [];
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const page = await this.#page(after === undefined ? FIRST_PAGE : PAGE, after);
       const recent = page.invocations.filter((row) => Date.parse(row.modified_at) >= fromMs);
       rows.push(...recent);

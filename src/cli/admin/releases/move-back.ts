@@ -78,7 +78,7 @@ async function moveAllPages(run: CommandRun, id: string, options: MoveBackReques
   });
   const all: InvocationMove[] = [];
   try {
-    for (let after: string | undefined; ; ) {
+    for (let after: string | undefined; ;) {
       const request = { method: "POST", body: { ...options, after } } as const;
       const page = await client.call<MoveBackReply>(`${releasePath(id)}/move-back`, request);
       all.push(...page.invocations);

@@ -18,7 +18,7 @@ export function sendScheduleRequest(
 /** Returns all schedules, sorted by name. */
 export async function readSchedules(client: AdminClient): Promise<readonly ScheduleReply[]> {
   const schedules: ScheduleReply[] = [];
-  for (let after: string | undefined; ; ) {
+  for (let after: string | undefined; ;) {
     const page = await client.call<ScheduleList>(SCHEDULES_PATH, {
       query: { limit: PAGE, after },
       keeps: ["schedules", "*", "definition", "json"],

@@ -87,7 +87,7 @@ class ScopeExport {
     for await (const page of schedulesInScope(client, this.#scope)) {
       for (const schedule of page) this.#addValue("schedule", schedule);
     }
-    for (let after: string | undefined = ""; after !== undefined; ) {
+    for (let after: string | undefined = ""; after !== undefined;) {
       const from = scopeRowsSqlClause("sys_invocation_status", this.#scope);
       const rows: readonly { readonly id: string }[] = await client.rows(
         `SELECT id ${from} AND id > ${sqlLiteral(after)} ORDER BY id LIMIT ${IDS_AT_ONCE}`,
@@ -106,7 +106,7 @@ class ScopeExport {
     await this.#copy("journal_entry", `SELECT ${JOURNAL_COLUMNS} FROM sys_journal ${where}`);
     await this.#copy("journal_event", `SELECT * FROM sys_journal_events ${where}`);
     // Read payloads separately, since a result may be retained longer than its journal.
-    for (let left: readonly string[] = ids; left.length > 0; ) {
+    for (let left: readonly string[] = ids; left.length > 0;) {
       const page: PayloadPage = await this.#run.client.call("/stet/payloads", {
         query: { ids: left.join() },
       });

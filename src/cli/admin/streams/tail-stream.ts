@@ -61,7 +61,7 @@ async function follow(
   stop: Stop,
 ): Promise<void> {
   let offset = first.next_offset;
-  for (let page: StreamMessagePage | undefined = first; page !== undefined; ) {
+  for (let page: StreamMessagePage | undefined = first; page !== undefined;) {
     const { messages, is_json: isJson, is_up_to_date: isUpToDate } = page;
     const print = run.options.json === true ? printAsJson : printForPeople;
     if (messages.length > 0) run.terminal.print(messages.map((m) => print(m, isJson)).join("\n"));

@@ -79,7 +79,7 @@ function* snappyBlocks(packed: Buffer, bytesMax: number): Generator<Buffer | und
   const { magic, headerBytes } = SNAPPY_CHUNKS;
   const isChunked = packed.subarray(0, magic.length).equals(magic);
   if (!isChunked) yield unpack(packed);
-  for (let at = headerBytes; isChunked && at < packed.length; ) {
+  for (let at = headerBytes; isChunked && at < packed.length;) {
     const end = at + 4 + packed.readUInt32BE(at);
     yield unpack(packed.subarray(at + 4, end));
     at = end;

@@ -227,7 +227,7 @@ export class Consumer implements RunningSource {
     this.#reader = reader;
     reader.start();
     try {
-      for (let describedMs = world.clock.monotonicMs(); this.#shouldContinue(link); ) {
+      for (let describedMs = world.clock.monotonicMs(); this.#shouldContinue(link);) {
         for (const [stream, position] of reachedPositions()) intake.reached(stream, position);
         await group.heartbeat();
         await commit();

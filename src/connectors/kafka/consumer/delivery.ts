@@ -57,7 +57,7 @@ export class RecordDeliverer {
     onProgress: (last: KafkaRecord) => void,
   ): Promise<BlockingRecord | undefined> {
     const origin = { subscriptionId: this.#link.subscription.id, topic: topic.name, partition };
-    for (let index = 0; index < records.length; ) {
+    for (let index = 0; index < records.length;) {
       const part = records.slice(index, index + RECORDS_MAX);
       const calls = part.map((record) => streamRecordOf(record, origin));
       const poison = await this.#intake.deliver(

@@ -73,7 +73,7 @@ export async function* scanPartition(
   start: { readonly partition: number; readonly offset: number },
 ): AsyncGenerator<KafkaRecord> {
   const unpacking = new BatchUnpacker(link.brokers.world.scheduler);
-  for (let { offset } = start, end = Number.POSITIVE_INFINITY; offset < end; ) {
+  for (let { offset } = start, end = Number.POSITIVE_INFINITY; offset < end;) {
     const [fetched] = await fetchAtOffsets(link, topic, [{ ...start, offset }], 0);
     if (fetched === undefined || fetched.error !== undefined) {
       throw new Error(`The broker answers ${fetched?.error ?? "with no records"}`);

@@ -29,8 +29,7 @@ export type CallTemplate = readonly (string | TemplateField)[];
 
 /** The parsed value, or a message that says what is wrong with the text. */
 export type ParseResult<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: string };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: string };
 
 /** The parts of a call that templates can read, before encryption. */
 export interface TemplateInput {

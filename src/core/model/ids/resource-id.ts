@@ -12,8 +12,7 @@ export type IdError =
 
 /** Result of parsing an id: the value, or the text of the error. */
 export type ParsedId<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: IdError };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: IdError };
 
 const RESOURCE_TYPES = new Set(["inv", "dp", "sub", "snap", "mut", "vq", "sign", "prom"]);
 const ULID_DIGITS = 22;

@@ -132,7 +132,7 @@ function walk(bytes: Uint8Array, start: number, visit: Visit): number {
  */
 function isName(bytes: Uint8Array, start: number, wanted: string): boolean {
   let at = start + 1;
-  for (let i = 0; i < wanted.length; ) {
+  for (let i = 0; i < wanted.length;) {
     if (bytes[at] === QUOTE) return false;
     if (bytes[at] === BACKSLASH) {
       const letter = String.fromCharCode(bytes[at + 1] as number);
@@ -179,7 +179,7 @@ function skipValue(bytes: Uint8Array, start: number): number {
     while (isWord(bytes[at])) at++;
     return at === start ? FAILED : at;
   }
-  for (let depth = 0; at !== FAILED && at < bytes.length; ) {
+  for (let depth = 0; at !== FAILED && at < bytes.length;) {
     const byte = bytes[at];
     at = byte === QUOTE ? skipString(bytes, at) : at + 1;
     if (byte === OPEN_LIST || byte === OPEN_OBJECT) depth++;

@@ -58,9 +58,7 @@ const PERMITS_TARGET: InvocationTarget = {
  * invalid, or `notYet` if the same call may succeed later.
  */
 export type BuiltInCallResult =
-  | BuiltInRequest
-  | { readonly problem: string }
-  | { readonly notYet: string };
+  BuiltInRequest | { readonly problem: string } | { readonly notYet: string };
 
 /** Parses a call of a built-in service, such as `stet.streams`. `lookUp` never rejects. */
 export type BuiltInCallParser = (

@@ -80,7 +80,7 @@ export function guardAgainstStalls(
  * attempt, it is enough that the replica has caught up, since it has then applied any fence.
  */
 async function confirmLead(active: ActiveInvocation, { clock, scheduler }: Timing): Promise<void> {
-  for (let late = 0; late < LATE_ANSWERS_MAX && active.phase !== "over"; ) {
+  for (let late = 0; late < LATE_ANSWERS_MAX && active.phase !== "over";) {
     const requestedAtMs = clock.monotonicMs();
     try {
       await active.host.confirm?.();

@@ -61,7 +61,7 @@ export class ReplicaRollbacks {
    */
   lastBefore(index: number, last: number): number {
     let highest = last;
-    for (let next = this.#pending[0]; next !== undefined && next.index < index; ) {
+    for (let next = this.#pending[0]; next !== undefined && next.index < index;) {
       highest = Math.max(highest, next.sequence);
       this.#pending = this.#pending.slice(1);
       next = this.#pending[0];

@@ -47,7 +47,7 @@ export async function* readRangeInPages(
   { size, isUneven = false }: RangePaging,
 ): AsyncIterable<readonly KeyValueRow[]> {
   const bytesMax = isUneven ? 2 * size.pageBytes : Number.POSITIVE_INFINITY;
-  for (let start = from; ; ) {
+  for (let start = from; ;) {
     const limit = size.rows;
     const rows = await reader.scan({ start, end }, isUneven ? { limit, bytesMax } : { limit });
     const last = rows.at(-1);
@@ -66,7 +66,7 @@ export async function* readRowsByIds(
   ids: readonly Uint8Array[],
   keyOf: (id: Uint8Array) => Uint8Array,
 ): AsyncIterable<readonly { readonly id: Uint8Array; readonly value: Uint8Array }[]> {
-  for (let start = 0, count = FIRST_KEYS; start < ids.length; ) {
+  for (let start = 0, count = FIRST_KEYS; start < ids.length;) {
     const some = ids.slice(start, start + count);
     const values = await reader.getMany(some.map(keyOf));
     const rows = some.flatMap((id, index) => {

@@ -62,7 +62,7 @@ export async function countRetainedInvocations(
 ): Promise<number> {
   let start = tablePrefix(partitionId, TABLES.expiry);
   const end = prefixEnd(start);
-  for (let count = 0; ; ) {
+  for (let count = 0; ;) {
     const rows = await reader.scan({ start, end }, { limit: PAGE_ROWS, keysOnly: true });
     for (const { key } of rows) if (kindOfTimerKey(key) === "completion") count++;
     const last = rows.at(-1);

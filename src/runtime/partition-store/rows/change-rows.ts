@@ -70,7 +70,7 @@ export class ChangeFeedRows implements ChangeTable, StoredTable {
     const limit = Math.min(rowsMax, Math.ceil(SCAN_BYTES / largest));
     const page: Uint8Array[] = [];
     const end = prefixEnd(this.#prefix);
-    for (let bytes = 0; bytes < PAGE_BYTES && page.length < rowsMax; ) {
+    for (let bytes = 0; bytes < PAGE_BYTES && page.length < rowsMax;) {
       const start = sequenceKey(this.#prefix, after + page.length + 1);
       const rows = (await this.#reader?.scan({ start, end }, { limit })) ?? [];
       for (const { key, value } of rows) {

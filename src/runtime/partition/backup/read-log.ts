@@ -32,7 +32,7 @@ export function* readLogBlocks(
   const isUsable = tapped !== undefined && tappedAfter >= after;
   const writer = new ByteWriter();
   const end = isUsable ? tappedAfter : upTo;
-  for (let index = after; index < end; ) {
+  for (let index = after; index < end;) {
     const page = processor.log.read(index, end);
     if (page === undefined) return yield undefined;
     encodeLogEntries(writer, page.entries);

@@ -106,7 +106,7 @@ export class ClusterInvocationChanges implements Pick<InvocationChanges, "subscr
   async #follow(nodeId: number, signal: AbortSignal): Promise<void> {
     const { calls, scheduler } = this.#options;
     const target = { nodeId, service: CHANGES_SERVICE };
-    for (let session = "", failures = 0; !signal.aborted; ) {
+    for (let session = "", failures = 0; !signal.aborted;) {
       let pauseMs = PACE_MS;
       try {
         const answer = await calls.call(target, encode(changesRequestCodec, { session }), {

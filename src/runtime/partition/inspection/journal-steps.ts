@@ -43,7 +43,7 @@ export async function* readJournalPages(
   pause: Pause,
 ): AsyncGenerator<readonly JournalEntry[]> {
   const { id, incarnation, end } = range;
-  for (let { from } = range; from < end; ) {
+  for (let { from } = range; from < end;) {
     if (from > range.from) await pause();
     const page = await partition.read((state) => {
       const status = state.invocations.get(id);

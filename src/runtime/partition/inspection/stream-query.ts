@@ -145,7 +145,7 @@ export async function readStream(
   world: StreamReadContext,
 ): Promise<StoredStreamPage | StreamRefusal> {
   const untilMs = world.clock.monotonicMs() + request.waitMs;
-  for (let current = request; ; ) {
+  for (let current = request; ;) {
     let answer = readNow(store, current, world.clock);
     let hasChanged = false;
     if (answer instanceof Promise) {

@@ -237,7 +237,7 @@ export class OutboxQueue {
   nextBatch(): readonly DeliveredMessage[] {
     const from = this.#start + this.#inFlightCount;
     const batch: DeliveredMessage[] = [];
-    for (let bytes = 0; batch.length < OUTBOX_BATCH_MESSAGES_MAX; ) {
+    for (let bytes = 0; batch.length < OUTBOX_BATCH_MESSAGES_MAX;) {
       const next = this.#held[from + batch.length];
       if (next === undefined) break;
       bytes += next.bytes;

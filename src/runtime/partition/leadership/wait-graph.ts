@@ -107,7 +107,7 @@ export class WaitGraph {
     if (known !== undefined) return known.has(id);
     const dependents = new Set<InvocationId>();
     const others = new Map([...this.#holdersOf].filter(([, holders]) => holders.length > 0));
-    for (let blocked = [level]; blocked.length > 0; ) {
+    for (let blocked = [level]; blocked.length > 0;) {
       for (const each of blocked) {
         others.delete(each);
         for (const queued of this.#queuedAt.get(each) ?? []) dependents.add(queued);

@@ -135,7 +135,7 @@ export async function* queryPartitionPages<Row>(
   partitionIds: readonly number[],
 ): AsyncIterable<readonly Row[]> {
   for (const partitionId of partitionIds) {
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const page: LimitUsagePage<Row> = await queryInspector(coordinators, {
         partitionId,
         name,

@@ -82,7 +82,7 @@ export class LimitUsageMonitor {
       const coordinator = findLocalCoordinator(this.#host, partitionId, pace);
       if (coordinator === undefined) continue;
       const own = new RuleUsageAggregator(0);
-      for (let after: string | null = ""; after !== null; ) {
+      for (let after: string | null = ""; after !== null;) {
         const { rows, next }: LimitUsagePage<LimitPathUsage> = await readLimitLevelUsage(
           coordinator,
           after,

@@ -40,7 +40,7 @@ export async function findStalledCalls(
   const found = new Map<InvocationId, CallStatus>();
   const seen = new Set(holders);
   let isUnderPermit = false;
-  for (let ids = holders; ids.length > 0 && found.size < CALLS_MAX; ) {
+  for (let ids = holders; ids.length > 0 && found.size < CALLS_MAX;) {
     const calls = [...(await queryCallStatuses(partitions, { ids, isBrief: false })).values()];
     for (const call of calls) {
       isUnderPermit ||= call.holds.some(({ kind }) => kind === "permit");

@@ -59,8 +59,7 @@ export interface CommandOrigin {
  * reply if nothing has to be logged.
  */
 export type BuiltCommand =
-  | ((origin: CommandOrigin) => Command)
-  | { readonly reply: PartitionReply };
+  ((origin: CommandOrigin) => Command) | { readonly reply: PartitionReply };
 
 /** A request that must be written to the partition's log. */
 export type LoggedRequest = Exclude<PartitionRequest, ReadRequest>;

@@ -36,9 +36,7 @@ type Need = readonly [feature: FormatFeature, what: string];
  * invocation, or the whole cluster. Restricted tokens may not make requests to the whole cluster.
  */
 export type RequestAccessSubject =
-  | RestrictedTarget
-  | { readonly invocationId: InvocationId }
-  | "cluster";
+  RestrictedTarget | { readonly invocationId: InvocationId } | "cluster";
 
 interface RequestKind<Of> {
   /** Encrypts the user data in the request. `"none"` if the request carries no user data. */

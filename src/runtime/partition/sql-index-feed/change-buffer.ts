@@ -168,7 +168,7 @@ export function forEachRowChange(
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   // Views of a Node.js Buffer are slower to make than those of a plain array.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const change = new BufferedRowChange(plain, view, start);
     onChange(change);
     start = change.end;

@@ -2,12 +2,7 @@
 
 /** Wire representation of a field. A message field carries the fields of the nested message. */
 export type FieldType =
-  | "uint32"
-  | "uint64"
-  | "bool"
-  | "string"
-  | "bytes"
-  | { readonly message: MessageFields };
+  "uint32" | "uint64" | "bool" | "string" | "bytes" | { readonly message: MessageFields };
 
 /** One field of a message. */
 export interface Field {
@@ -26,13 +21,7 @@ export interface MessageValue {
 
 /** A value of one field. `uint64` reads as bigint. */
 export type FieldValue =
-  | number
-  | bigint
-  | boolean
-  | string
-  | Uint8Array
-  | MessageValue
-  | readonly FieldValue[];
+  number | bigint | boolean | string | Uint8Array | MessageValue | readonly FieldValue[];
 
 const WIRE_VARINT = 0;
 const WIRE_FIXED64 = 1;

@@ -65,7 +65,7 @@ export const scenario: Scenario = {
 
     third.spawn();
     await third.whenReady();
-    for (const endMs = Date.now() + ARRIVAL_MS; taken.size < sent && Date.now() < endMs; ) {
+    for (const endMs = Date.now() + ARRIVAL_MS; taken.size < sent && Date.now() < endMs;) {
       await sleep(100);
     }
     stage.check("all arrive", taken.size === sent, taken.size);

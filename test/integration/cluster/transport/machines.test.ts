@@ -100,7 +100,7 @@ test("an idle machine has few connections, and comes to rest", async () => {
     return peers.reduce((sum, { raftBatchesSent }) => sum + raftBatchesSent, 0);
   };
 
-  for (let before = -1; before !== count(); ) {
+  for (let before = -1; before !== count();) {
     before = count();
     await new Promise((resolve) => setTimeout(resolve, 5 * SETTINGS.pingMs));
   }

@@ -52,7 +52,7 @@ function causes(changes: readonly PeerChange[], nodeId: number): string[] {
 /** Waits until a node has left out some ten pings. */
 async function untilRest({ transport }: TestNode): Promise<void> {
   const countBatches = () => transport.peers().map(({ raftBatchesSent }) => raftBatchesSent);
-  for (let before: number[] = []; before.join() !== countBatches().join(); ) {
+  for (let before: number[] = []; before.join() !== countBatches().join();) {
     before = countBatches();
     await new Promise((resolve) => setTimeout(resolve, 200));
   }

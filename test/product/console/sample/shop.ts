@@ -105,7 +105,7 @@ async function schedule(admin: string): Promise<void> {
   const call = { call: "Orders/check", json: { id: "stock is unknown", lines: [] } };
   const failing = { name: "check stock", ...call, every: "1s", pause_after_failures: 3 };
   await Promise.all([nightly, failing].map((each) => post(`${admin}/stet/schedules`, each)));
-  for (let state = ""; state !== "stopped"; ) {
+  for (let state = ""; state !== "stopped";) {
     await new Promise((resolve) => setTimeout(resolve, 200));
     const response = await fetch(`${admin}/stet/schedules/check%20stock`);
     ({ state } = (await response.json()) as { readonly state: string });

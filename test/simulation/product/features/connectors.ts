@@ -178,7 +178,7 @@ interface Change {
 
 async function readFeed(run: Run): Promise<Change[]> {
   const changes: Change[] = [];
-  for (let end = { cursor: "oldest", is_current: false } as FeedPageTrailer; !end.is_current; ) {
+  for (let end = { cursor: "oldest", is_current: false } as FeedPageTrailer; !end.is_current;) {
     const { text } = await run.ask("admin", `GET /stet/change-feed/changes?cursor=${end.cursor}`);
     const lines = text.trimEnd().split("\n");
     end = JSON.parse(lines.pop() as string);

@@ -162,7 +162,7 @@ async function backUp(run: Run): Promise<void> {
   run.backedUp = [...run.calls.values()].filter(({ outcome, parent }) => {
     return outcome?.status === 200 && parent === undefined;
   });
-  for (let status: Partial<BackupStatus> = {}; status.last === undefined; ) {
+  for (let status: Partial<BackupStatus> = {}; status.last === undefined;) {
     if (status.running === undefined) await operate("backups.create");
     await run.pause(500);
     status = await operate("backups.status");

@@ -116,7 +116,7 @@ class Refunds {
   async #forge(refund: Refund, tries: number): Promise<void> {
     const run = this.#run;
     const more = { json: `a forged ${MARK}`, token: this.forgerToken };
-    for (const { bank } = run; tries-- > 0 && bank === run.bank; ) {
+    for (const { bank } = run; tries-- > 0 && bank === run.bank;) {
       const line = `POST /restate/awakeables/${refund.awakeable}/resolve`;
       const { status, text } = await run.ask("ingress", line, more);
       run.log(`the forger gets ${status} for ${refund.user}`);

@@ -60,7 +60,7 @@ function write(run: Run): Handler {
 /** Waits for messages until the stream is closed, and returns them all. */
 const follow: Handler = async (attempt, key) => {
   const all: unknown[] = [];
-  for (let page = { messages: [], offset: "-1", closed: false }; !page.closed; ) {
+  for (let page = { messages: [], offset: "-1", closed: false }; !page.closed;) {
     page = (await ask(attempt, [key, "read", { offset: page.offset }])) as typeof page;
     all.push(...page.messages);
   }

@@ -10,7 +10,7 @@ const ROUNDS = 5_000;
 
 /** The same numbers with every run. */
 function* numbers(): Generator<number, never> {
-  for (let state = 42; ; ) {
+  for (let state = 42; ;) {
     state = (Math.imul(state, 1_103_515_245) + 12_345) & 0x7fffffff;
     yield state >>> 8;
   }

@@ -14,7 +14,7 @@ beforeEach(() => {
 
 /** Lets time pass in which the peer is heard every 200 ms, and echoes or not. */
 function pass(durationMs: number, peer: { isHeard: boolean; echoes: boolean }): void {
-  for (const end = nowMs + durationMs; nowMs < end; ) {
+  for (const end = nowMs + durationMs; nowMs < end;) {
     nowMs += 200;
     if (peer.isHeard) detector.hear(nowMs);
     if (peer.echoes) detector.echo(nowMs - 150);
@@ -105,7 +105,7 @@ describe("the timeout during a recovery", () => {
 
   /** Lets time pass in which the peer pings. Returns the timeout after the last ping. */
   function ping(durationMs: number, { everyMs = 300, echoAgeMs = 300, busyShare = 0.3 } = {}) {
-    for (const end = nowMs + durationMs; nowMs < end; ) {
+    for (const end = nowMs + durationMs; nowMs < end;) {
       nowMs += everyMs;
       detector.restart(nowMs);
       detector.recovery.notePing(nowMs, { echoedAtMs: nowMs - echoAgeMs, busyShare });

@@ -25,7 +25,7 @@ async function finish(partition: TestPartition, name: string): Promise<void> {
 /** Starts each invocation that becomes runnable until none is; returns their order. */
 async function runAll(partition: TestPartition, names: readonly string[]): Promise<string[]> {
   const order: string[] = [];
-  for (let running: string | undefined = ""; running !== undefined; ) {
+  for (let running: string | undefined = ""; running !== undefined;) {
     running = undefined;
     for (const name of names) {
       if ((await partition.status(local(name))) !== "invoked") continue;

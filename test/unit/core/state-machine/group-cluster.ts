@@ -98,7 +98,7 @@ export class GroupCluster {
   }
 
   async settle(): Promise<void> {
-    for (let isMoving = true; isMoving; ) {
+    for (let isMoving = true; isMoving;) {
       isMoving = false;
       for (const producer of this.plain.partitions.keys()) {
         if (await this.deliver(producer)) isMoving = true;

@@ -199,7 +199,7 @@ describe("a suspended invocation", () => {
     await partition.apply(signal("n1"));
 
     const order: number[] = [];
-    for (let [next] = await running(partition, 4); next !== undefined; ) {
+    for (let [next] = await running(partition, 4); next !== undefined;) {
       order.push(next);
       await partition.attempt(local(`n${next}`), output(), END);
       [next] = await running(partition, 4);

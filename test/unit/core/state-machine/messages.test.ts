@@ -192,7 +192,7 @@ describe("a kill", () => {
     const kill = { kind: "kill-invocation", requestId: undefined } as const;
     const pending = [...(await partition.apply({ ...kill, invocationId: local("root") }))];
     const levels: string[][] = [];
-    for (let level = effectsOf(pending, "enqueue-outbox"); level.length > 0; ) {
+    for (let level = effectsOf(pending, "enqueue-outbox"); level.length > 0;) {
       levels.push(level.map(({ message }) => (message.kind === "kill" ? message.targetId : "")));
       const items = level.map(({ sequence, message }) => ({ sequence, message }));
       const effects = await partition.apply({ kind: "deliver", producer: PARTITION_ID, items });

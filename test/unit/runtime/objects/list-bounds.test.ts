@@ -104,7 +104,7 @@ test("a list of some keys passes those of others, and its cursor never names one
   const keys = ["101*", "158*", "159*"];
   const pages: string[][] = [];
 
-  for (let cursor: string | null = null; pages.length === 0 || cursor !== null; ) {
+  for (let cursor: string | null = null; pages.length === 0 || cursor !== null;) {
     const asked: object = { limit: 1_000, cursor };
     const page = await listsOf([notes], "a, b").list("Note", { scope: undefined, keys }, asked);
     pages.push(page.objects.map(({ key }) => key.slice(0, 3)));

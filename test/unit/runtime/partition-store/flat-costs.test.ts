@@ -106,7 +106,7 @@ describe("with thousands of calls in the queue of an object", () => {
     const joining = await engine.during(join);
     const order: string[] = [];
     const work = async () => {
-      for (let owner = id; order.length < WAITING; ) {
+      for (let owner = id; order.length < WAITING;) {
         await partition.attempt(owner, PIN, output(), END);
         if (order.length % 10 === 0) await forget(partition);
         owner = (await partition.read((state) => state.objects.lock(OBJECT))) ?? id;

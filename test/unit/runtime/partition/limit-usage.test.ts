@@ -21,7 +21,7 @@ test("a scan lists the levels in memory once, however many pages it has", async 
   const listings = vi.spyOn(home.store.flow, "pathsInUse");
   const scan = async () => {
     const found: string[] = [];
-    for (let after: string | null = ""; after !== null; ) {
+    for (let after: string | null = ""; after !== null;) {
       const page: LimitUsagePage<{ path: string }> = await readLimitLevelUsage(
         home,
         after,

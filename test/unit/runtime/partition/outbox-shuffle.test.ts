@@ -116,7 +116,7 @@ class Lab {
 
   /** Lets the table be read. */
   async settled(): Promise<void> {
-    for (let before = -1; before !== this.readCount; ) {
+    for (let before = -1; before !== this.readCount;) {
       before = this.readCount;
       await new Promise((resolve) => setImmediate(resolve));
     }

@@ -269,7 +269,7 @@ function* inOrder(items: readonly Entry[]): Iterable<Entry> {
   const next = new IndexedHeap<number>((left, right) =>
     isBefore(items[left] as Entry, items[right] as Entry),
   );
-  for (next.add(0); next.first !== undefined; ) {
+  for (next.add(0); next.first !== undefined;) {
     const at = next.first;
     next.removeAt(0);
     yield items[at] as Entry;

@@ -117,7 +117,7 @@ export class LambdaTransport implements Transport {
 
   async #invoke(event: Buffer, stream: BufferedStream): Promise<FetchedResponse> {
     let { finishedCount } = this.#throttle;
-    for (let refusals = 0; ; ) {
+    for (let refusals = 0; ;) {
       await this.#throttle.enter(stream.signal, refusals > 0);
       let answer: FetchedResponse | undefined;
       try {

@@ -88,7 +88,7 @@ export class LimitClaimReviewTask implements LeaderTask {
   }
 
   async #walk(readPage: (after: InvocationId | undefined) => Promise<readonly Row[]>) {
-    for (let after: InvocationId | undefined; !this.#isClosed; ) {
+    for (let after: InvocationId | undefined; !this.#isClosed;) {
       const page = await readPage(after);
       if (page.length === 0) return;
       if ((await this.#rewindLeases(page)) && (await this.#review(page))) after = page.at(-1)?.[0];

@@ -222,7 +222,7 @@ export class ClockRecoveryTask implements LeaderTask {
       if (first === undefined) return;
       if (await this.#hasFailedInFuture(first.invocationId)) break;
     }
-    for (let after: RetryCursor | undefined = { dueAtMs: this.#nowMs }; after !== undefined; ) {
+    for (let after: RetryCursor | undefined = { dueAtMs: this.#nowMs }; after !== undefined;) {
       const rows = await this.#readRetries(range, after, ROWS_MAX);
       for (const { invocationId: id } of rows) if (await this.#hasFailedInFuture(id)) yield id;
       after = rows.at(-1);

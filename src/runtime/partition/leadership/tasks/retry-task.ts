@@ -94,7 +94,7 @@ class RangeReader implements RetrySource {
     const { services, onError } = this.#context;
     try {
       await services.flush();
-      for (let after: RetryCursor = { dueAtMs: 0 }; this.count > 0; ) {
+      for (let after: RetryCursor = { dueAtMs: 0 }; this.count > 0;) {
         const rows = await this.#read(after, RENEWED_MAX);
         const isApplied = await this.#apply(rows.filter(({ scope }) => isDestroyed(scope)));
         if (rows.length === 0) return;

@@ -112,7 +112,7 @@ test("calls wait in the old queue without tickets until an upgrade is finished",
 
   expect(await rowsOf(limitWaiter)).toEqual([]);
   const order: string[] = [];
-  for (let running: string | undefined = "a1"; running !== undefined; ) {
+  for (let running: string | undefined = "a1"; running !== undefined;) {
     order.push(running);
     const effects: readonly Effect[] = await partition.attempt(local(running), output(), END);
     const started = effectsOf(effects, "invoke");

@@ -69,7 +69,7 @@ export class FakeSocket extends Duplex implements FakePeer {
   /** Returns the payloads of the client's frames of one type. */
   received(type: number, streamId?: number): Buffer[] {
     const payloads: Buffer[] = [];
-    for (let rest = this.written.subarray(CONNECTION_PREFACE.length); rest.length > 0; ) {
+    for (let rest = this.written.subarray(CONNECTION_PREFACE.length); rest.length > 0;) {
       const [end, id] = [9 + rest.readUIntBE(0, 3), rest.readUInt32BE(5)];
       if (rest[3] === type && (streamId ?? id) === id) payloads.push(rest.subarray(9, end));
       rest = rest.subarray(end);

@@ -27,7 +27,7 @@ async function replica(isOld: boolean): Promise<MemoryEngine> {
 
 async function slicesOf(reader: KeyValueReader, bytesMax: number) {
   const slices = [];
-  for (let from: Uint8Array | undefined = new Uint8Array(0); from !== undefined; ) {
+  for (let from: Uint8Array | undefined = new Uint8Array(0); from !== undefined;) {
     const slice = await sliceDigest(reader, PARTITION_ID, { from, bytesMax }, async () => {});
     slices.push(slice);
     from = slice.next;
