@@ -210,7 +210,7 @@ lint: node_modules/.stet-setup ### format and lint of all code, types of the sou
 	@$(MAKE) -s generate OUT=.build/proto && diff -r .build/proto proto/gen \
 	  || { echo "proto/gen is stale: run make proto"; exit 1; }
 
-tidy: node_modules/.stet-setup ### the rules of the layout, and generated pages fresh; needs Python 3.11
+tidy: node_modules/.stet-setup ### the rules of the layout, and generated pages fresh; needs Python 3.15
 	@$(VITEST) --project tidy $(ARGS)
 
 test-types: node_modules/.stet-setup python-tools ### the tests compile, and so the tests of the libraries' types hold
@@ -287,7 +287,7 @@ long-steps: setup python-tools mount-apps .build/bun/.stet-setup ### long steps 
 clients: grpc stream-clients mcp h2spec ## third-party clients: grpc, stream-clients, mcp, h2spec
 grpc: setup test/compat/grpc/run.ts ### third-party gRPC clients call handlers; needs Go, Python, Java with Maven, Chromium
 stream-clients: setup test/compat/streams/run.ts ### third-party clients, follow and the AI SDK read streams through faults; needs nginx, Python, Chromium
-mcp: setup $(MCP_CLIENTS) .build/mcp/agents/.stet-setup test/compat/mcp/run.ts ### the conformance scenarios and clients of MCP use handlers as tools; needs Python 3.11
+mcp: setup $(MCP_CLIENTS) .build/mcp/agents/.stet-setup test/compat/mcp/run.ts ### the conformance scenarios and clients of MCP use handlers as tools; needs Python 3.15
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ### h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 mcp-short: setup $(MCP_CLIENTS) test/compat/mcp/run.ts ### the same with one node and a call of 8 s, as CI runs it
 mcp-short: OPTIONS = --short
@@ -342,11 +342,11 @@ production: OPTIONS = --here --only production
 first-apps: newcomer agent-template web-apps add-to-app ## the guides as printed: newcomer, agent-template, web-apps, add-to-app
 newcomer: build .build/types test/product/newcomer/run.ts ### from nothing to a first service that is changed and killed, on machines with other tools
 agent-template: build .build/types test/product/agent/run.ts ### the agent of stet new, as its README prints it, in Chromium and through faults
-web-apps: build .build/types test/product/web-apps/run.ts ### the shops in Next.js and FastAPI, in Chromium, through a kill and three deploys; needs Linux, Python 3.11
-add-to-app: setup python-tools test/product/add-to-app/run.ts ### stet add with each package manager; Next.js and Django through CI and a container file; needs Linux, Python 3.11
+web-apps: build .build/types test/product/web-apps/run.ts ### the shops in Next.js and FastAPI, in Chromium, through a kill and three deploys; needs Linux, Python 3.15
+add-to-app: setup python-tools test/product/add-to-app/run.ts ### stet add with each package manager; Next.js and Django through CI and a container file; needs Linux, Python 3.15
 
-python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff for all Python, mypy and pytest for library and templates; needs 3.11
-sdk-versions: setup $(PYTHON_TOOLS)/.stet-setup test/product/sdk-versions/run.ts ### the libraries with the oldest and the newest SDK that they accept; needs Python 3.11
+python: setup $(PYTHON_TOOLS)/.stet-setup test/product/python/run.ts ## ruff for all Python, mypy and pytest for library and templates; needs 3.15
+sdk-versions: setup $(PYTHON_TOOLS)/.stet-setup test/product/sdk-versions/run.ts ### the libraries with the oldest and the newest SDK that they accept; needs Python 3.15
 manifests: node_modules/.stet-setup test/product/manifests/run.ts ## Helm, Kubernetes and Compose read what is in deploy/; needs Go
 kubernetes: node_modules/.stet-setup test/product/kubernetes/run.ts ## chart and images on a Kubernetes and a Docker of its own; needs root
 ui: setup test/product/console/run.ts ## open every page of the console in Chromium, and take screenshots

@@ -74,7 +74,7 @@ const LATE_COLLECTION_MS = 30_000;
  * loop a fifth of the node's share, and a node that stands still for a second counts as down.
  * Compactions keep their priority, since writes and a stop can wait for them.
  */
-const V8_THREADS = { name: "V8Worker", niceness: 10 } as const;
+const V8_THREADS = { name: "node-V8Worker", niceness: 10 } as const;
 
 type ExitCode = 0 | 1;
 

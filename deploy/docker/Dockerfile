@@ -2,7 +2,7 @@
 #   --build-arg REVISION="$(git describe --always --dirty --abbrev=12 --exclude='*')" .
 #
 # Built from a checkout and nothing else; installs exactly what package-lock.json names.
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 RUN apt-get update \
   && apt-get install --yes --no-install-recommends make \
   && rm -rf /var/lib/apt/lists/*

@@ -47,7 +47,7 @@ const COMMON = { absWorkingDir: ROOT, bundle: true, format: "esm", logLevel: "wa
 /** Options for code that runs under the Node which the package brings along. */
 const PLACED = {
   platform: "node",
-  target: "node24",
+  target: "node26",
   outExtension: { ".js": ".mjs" },
   sourcemap: true,
   external: [...OUTSIDE, ...OF_USERS],

@@ -56,7 +56,7 @@ async function bundleModule(root, library, format, outfile) {
     // The page's module must import nothing, so that a browser can load it as it is.
     ...(library === "page"
       ? { platform: "browser", target: "es2022" }
-      : { platform: "node", target: "node22", external: ["@restatedev/restate-sdk"] }),
+      : { platform: "node", target: "node26", external: ["@restatedev/restate-sdk"] }),
     minifySyntax: true,
     outfile,
     sourcemap: true,

@@ -31,7 +31,7 @@ const { dirname, join } = require("node:path");
 const process = require("node:process");
 const { fileURLToPath, pathToFileURL } = require("node:url");
 
-const NODE_MAJOR_MIN = 24;
+const NODE_MAJOR_MIN = 26;
 const NODE_FLAGS = ["--min-semi-space-size=16", "--max-semi-space-size=32"];
 const FORWARDED_SIGNALS = ["SIGTERM", "SIGINT", "SIGHUP", "SIGUSR1"];
 

@@ -19,12 +19,6 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Disable pretenuring. After one burst of load, V8 would treat the objects of all later calls as
   // long-lived.
   ["--allocation-site-pretenuring", "--no-allocation-site-pretenuring"],
-  // Keep optimized code through a quiet spell. The collections of an idle heap would drop the
-  // shapes of all short-lived objects, and with them the code of every call.
-  ["--memory-reducer-favors-memory", "--no-memory-reducer-favors-memory"],
-  // Collect the young generation after 32 MB of new buffers instead of 64. The launcher has fixed
-  // its size, so this flag changes nothing else.
-  ["--scavenger-max-new-space-capacity-mb=32", "--scavenger-max-new-space-capacity-mb=16"],
 ];
 
 const BUFFERS_IN_HEAP = "external-memory-accounted-in-global-limit";

@@ -3,7 +3,7 @@
  * with the result, as behind a buffering proxy, so at first it looks like one that hangs.
  */
 import { once } from "node:events";
-import { createServer, type Http2Session } from "node:http2";
+import { createServer, type Http2Session, type ServerHttp2Stream } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import { bytesField, MESSAGE, message } from "./deployment/encoding.ts";
 import { ANSWER } from "./deployment/services.ts";
@@ -81,7 +81,7 @@ async function serve(port: number, starts: Map<string, number>): Promise<Disposa
   const sessions = new Set<Http2Session>();
   // A server that stops resets its connections and streams.
   listener.on("session", (session) => sessions.add(session.on("error", () => {})));
-  listener.on("stream", (stream, headers) => {
+  listener.on("stream", (stream: ServerHttp2Stream, headers) => {
     stream.on("error", () => {}).resume();
     const respond = (type: string | undefined, body: string | Buffer) => {
       if (stream.destroyed) return;

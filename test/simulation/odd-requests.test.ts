@@ -2,7 +2,7 @@
 // virtual time and without any socket. Whatever users send, they get an answer that says what is
 // wrong, and the node goes on.
 import { setTimeout as sleep } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { findErrorDefinition } from "#core/errors/index";
 import { COMMAND_TYPES } from "#core/model/index";
@@ -157,7 +157,7 @@ async function complaintsAbout(
     // What the round before has deleted is there again.
     const known = [...WORDS, ...(await trial.refill(port))];
     const requests = requestsOf(port, await describe(trial), known);
-    for (const request of fc.sample(requests, { seed: SEED + round, numRuns: REQUESTS })) {
+    for (const request of await fc.sample(requests, { seed: SEED + round, numRuns: REQUESTS })) {
       const answer = await trial.ask(request);
       const complaint = answer === undefined ? "no answer" : complaintOf(request, answer);
       if (complaint === undefined) continue;

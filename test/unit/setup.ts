@@ -1,6 +1,6 @@
 // Vitest runs this before each file of `unit/` and `simulation/`.
 import process from "node:process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll } from "vitest";
 import { requireNoLostWakeUp } from "#fixtures/lost-wake-ups";
 import { removeAccessFolder } from "../simulation/nodes/access-folder.ts";

@@ -5,7 +5,7 @@
   <artifactId>examples</artifactId>
   <version>0</version>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <sdk.version>2.4.0</sdk.version>
     <folder>target</folder>

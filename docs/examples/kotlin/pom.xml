@@ -5,7 +5,7 @@
   <artifactId>examples</artifactId>
   <version>0</version>
   <properties>
-    <kotlin.compiler.jvmTarget>17</kotlin.compiler.jvmTarget>
+    <kotlin.compiler.jvmTarget>25</kotlin.compiler.jvmTarget>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <folder>target</folder>
   </properties>

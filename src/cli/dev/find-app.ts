@@ -10,7 +10,7 @@ const MOUNTS = /["']stet(-library)?\/mount["']|\bstet\.asgi\(|\bdjango_path\(/;
 const OTHER_PROJECT = ["package.json", "pyproject.toml", "pyvenv.cfg"];
 const ENTRIES_MAX = 5_000;
 const SOURCE_BYTES_MAX = 256 * 1024;
-/** Matches the programs that run web apps. Node 24 names its process `MainThread`. */
+/** Matches the programs that run web apps. Node may name its process `MainThread`. */
 const RUNS_APPS = /^(node|MainThread|next|bun|deno|python|\w+corn|daphne|granian|fastapi|django)/i;
 /** The debuggers of Node and Python listen here. */
 const DEBUGGER_PORTS = [9_229, 9_230, 5_678];

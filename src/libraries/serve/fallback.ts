@@ -6,7 +6,7 @@ import type { RequestHandler } from "./worker-transport.ts";
  * `light-streams.ts` and `sdk-cores.ts` fit this version: check both before you change it.
  * `stet/serve` runs with whichever SDK a project has.
  */
-const KNOWN_SDK = "restate-sdk-typescript/1.17.2";
+const KNOWN_SDK = "restate-sdk-typescript/1.18.4";
 
 /** Returns undefined if our server works here. */
 export async function findFallbackReason(

@@ -51,7 +51,7 @@ Runs each agent of docs/frameworks.md with a node and a mock model, through fail
 and kill -9 of the node. No recorded model call or tool may run again.
 
 It installs pinned packages into .build/frameworks, and then runs in a network that has loopback
-alone. It needs Linux with unshare and ip, npm, and Python 3.11 or later.
+alone. It needs Linux with unshare and ip, npm, and Python 3.15 or later.
 
 Options:
   --only A,B   what to run: ${NAMES.join(", ")}

@@ -1,4 +1,4 @@
-/** A real Kafka broker on loopback. Needs Java 17 and Maven, which fetches it once. */
+/** A real Kafka broker on loopback. Needs Java 25 and Maven, which fetches it once. */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -198,7 +198,7 @@ export class TestBroker {
       const ends = await listOffsets(brokers, topic, { partitions, at: LATEST_TIMESTAMP });
       const found: ReadRecord[] = [];
       for (const partition of partitions) {
-        for (let offset = starts.get(partition) ?? 0; offset < (ends.get(partition) ?? 0); ) {
+        for (let offset = starts.get(partition) ?? 0; offset < (ends.get(partition) ?? 0);) {
           const [fetched] = await fetchRecords(brokers, topic, {
             positions: [{ partition, offset }],
             waitMs: 0,

@@ -1,4 +1,4 @@
-/** A real Keycloak on loopback. Needs Java 17 and Maven, which fetches it once. */
+/** A real Keycloak on loopback. Needs Java 25 and Maven, which fetches it once. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";

@@ -12,7 +12,7 @@ const HELP = `Usage: node test/faults/everything/run.ts [options]
 Sets up three machines as the manual says, with TLS, tokens, encryption, an archive in S3, webhooks
 and the change feed. HTTP clients, Kafka records and outbox rows move money while one fault follows
 the other. Then all machines are lost, the cluster is restored to an earlier moment, and the work
-continues. A ledger outside of Stet checks the result. Needs Java 17, Maven, Python and PostgreSQL.
+continues. A ledger outside of Stet checks the result. Needs Java 25, Maven, Python and PostgreSQL.
 
 Options:
   --mode NAME      everything (default), or a long run of one part, without the final restore:

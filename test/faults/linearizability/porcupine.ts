@@ -10,7 +10,7 @@ const PROGRAM = join(import.meta.dirname, "../../../.build/porcupine");
 /** The first build downloads the pinned module. @throws UsageError if Go is missing */
 export function buildPorcupine(): void {
   if (spawnSync("go", ["version"]).error !== undefined) {
-    throw new UsageError("--porcupine needs Go: install Go 1.25 or later, and put go on the PATH");
+    throw new UsageError("--porcupine needs Go: install Go 1.27 or later, and put go on the PATH");
   }
   execFileSync("go", ["-C", SOURCES, "build", "-o", PROGRAM, "."], { stdio: "inherit" });
 }

@@ -55,7 +55,7 @@ Options:
   --build DIR     a built checkout whose server, libraries, manual and chart are used
   --help          print this text
 
-Exit code: 0 if all checks hold, 1 if not, 2 on wrong usage. Needs Linux and Python 3.11.
+Exit code: 0 if all checks hold, 1 if not, 2 on wrong usage. Needs Linux and Python 3.15.
 `;
 const CONTRACTS = { short: 100, full: 5_000 };
 const MEMORY_ROUNDS_MIN = 4;

@@ -1,6 +1,6 @@
 // Method: odd questions about invocations, to a real node, since a thread with an engine of its own
 // answers them: each has an answer, and each refusal its code. Other routes: `test/simulation`.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findErrorDefinition } from "#core/errors/index";
 import { NodeProcess } from "#fixtures/node-process";
@@ -50,7 +50,7 @@ test("every question has an answer, and every refusal its code", async () => {
   const requests = requestsOf("admin", { paths: Object.fromEntries(here) }, WORDS);
 
   const complaints: string[] = [];
-  for (const { method, path, headers = {}, body } of fc.sample(requests, RUNS)) {
+  for (const { method, path, headers = {}, body } of await fc.sample(requests, RUNS)) {
     // No method of HTTP: the parser refuses it, before there is a request.
     if (method === "X") continue;
     const hasBody = method !== "GET" && method !== "HEAD" && body !== undefined;

@@ -6,7 +6,7 @@
 import { once } from "node:events";
 import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { createNodeServer } from "./node-http1.ts";
 import { RawClient, type RawResponse, TestIngress } from "./support.ts";

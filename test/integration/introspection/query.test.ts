@@ -96,7 +96,7 @@ beforeEach(() => {
         lastStartAtMs: Date.UTC(2026, 10, 22, 18, 33, 53, 432),
         nextRetryAtMs: Date.UTC(2026, 10, 22, 18, 33, 55, 712) + 0.5,
         lastAttemptDeploymentId: "dp_11g9KeTt9QRX0yEDfSfm1Kp" as DeploymentId,
-        lastAttemptServer: "restate-sdk-typescript/1.17.2",
+        lastAttemptServer: "restate-sdk-typescript/1.18.4",
         lastFailure: {
           failure: { ...failureOf(500, "boom"), stacktrace: "Error: boom" },
           documentedCode: "RT0007",
@@ -174,7 +174,7 @@ describe("values", () => {
       retry_count: 3,
       last_start_at: "2026-11-22T18:33:53.432Z",
       last_attempt_deployment_id: "dp_11g9KeTt9QRX0yEDfSfm1Kp",
-      last_attempt_server: "restate-sdk-typescript/1.17.2",
+      last_attempt_server: "restate-sdk-typescript/1.18.4",
       next_retry_at: "2026-11-22T18:33:55.712Z",
       last_failure: "[500 Internal] boom\nError: boom",
       last_failure_error_code: "RT0007",

@@ -1,7 +1,7 @@
 // A hostile server: after a proper start it sends random frames (plausible ones, mutated ones and
 // plain noise), cut at random. Whatever comes, the process survives, every stream hears at most
 // one terminal event, and none is left over once the connection is closed.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { FRAME } from "#http2/protocol";
 import { deploymentTargetOf } from "#runtime/invoker/transport/deployment-target";

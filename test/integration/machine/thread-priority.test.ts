@@ -8,7 +8,7 @@ import { PATIENTLY } from "#fixtures/webhooks";
 function listThreads(pid: number | undefined): string[] {
   const words = ["-L", "-o", "comm=,ni=", "-p", `${pid}`];
   const lines = execFileSync("ps", words, { encoding: "utf8" }).trim().split("\n");
-  const wanted = lines.filter((line) => /^(MainThread|V8Worker|libuv|rocksdb)/.test(line));
+  const wanted = lines.filter((line) => /^(node-|libuv|rocksdb)/.test(line));
   return [...new Set(wanted.map((line) => line.replace(/ +/, " ")))].sort();
 }
 
@@ -22,9 +22,9 @@ test.runIf(process.platform === "linux")(
     await expect
       .poll(() => listThreads(node.pid), PATIENTLY)
       .toEqual([
-        `MainThread ${usual}`,
-        `V8Worker ${lower}`,
         `libuv-worker ${usual}`,
+        `node-MainThread ${usual}`,
+        `node-V8Worker ${lower}`,
         `rocksdb:high ${usual}`,
         `rocksdb:low ${usual}`,
       ]);

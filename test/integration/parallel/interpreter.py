@@ -319,7 +319,7 @@ def app_of(mode: str) -> Any:
 
 
 def log_problem(loop: asyncio.AbstractEventLoop, problem: dict[str, Any]) -> None:
-    """The losers of races fail unseen. Python 3.11 may raise a SystemError when it logs those."""
+    """The losers of races fail unseen, which is no problem."""
     if "never retrieved" not in problem["message"]:
         loop.default_exception_handler(problem)
 

@@ -37,7 +37,7 @@ const USE_PYTHON = ".venv/bin/python -c 'import stet; stet.asgi([])'";
 
 function forNode(programs: Program[], add: string, lockFile: string, install: string): Manager {
   return {
-    programs: ["node22", ...programs],
+    programs: ["node26", ...programs],
     create: `${OLD_TARBALL}\n${add} stet-library@file:vendor/${TARBALL}`,
     lockFile,
     spoil: `sed -i 's|"dependencies": *{|&"lost": "file:lost.tgz",|' package.json`,
@@ -57,7 +57,7 @@ function inMonorepo(manager: Manager, name: string, root: string): Manager {
   };
 }
 
-const NPM = forNode(["npm10"], "npm install", "package-lock.json", "npm ci");
+const NPM = forNode(["npm11"], "npm install", "package-lock.json", "npm ci");
 const PNPM = forNode(["pnpm10"], "pnpm add", "pnpm-lock.yaml", "pnpm install --frozen-lockfile");
 
 export const MANAGERS: Readonly<Record<string, Manager>> = {
@@ -72,7 +72,7 @@ export const MANAGERS: Readonly<Record<string, Manager>> = {
     "echo {} >package.json && echo 'packages: [web]' >pnpm-workspace.yaml",
   ),
   uv: {
-    programs: ["python3.11", "uv"],
+    programs: ["python3.15", "uv"],
     create: `${OLD_WHEEL}\nuv init --bare && uv add ./vendor/${WHEEL}`,
     lockFile: "uv.lock",
     spoil: `sed -i 's|^dependencies = \\[|&"restate-sdk<0",|' pyproject.toml`,
@@ -80,7 +80,7 @@ export const MANAGERS: Readonly<Record<string, Manager>> = {
     use: USE_PYTHON,
   },
   pip: {
-    programs: ["python3.11"],
+    programs: ["python3.15"],
     create: `${OLD_WHEEL}\necho ./vendor/${WHEEL} >requirements.txt
 python3 -m venv .venv && .venv/bin/pip install -r requirements.txt`,
     lockFile: "requirements.txt",

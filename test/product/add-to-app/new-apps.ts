@@ -27,8 +27,8 @@ interface NewApp {
 export const APPS: Readonly<Record<string, NewApp>> = {
   nextjs: {
     heading: "Next.js",
-    image: "node:22-slim",
-    base: ["node22", "npm10"],
+    image: "node:26-slim",
+    base: ["node26", "npm11"],
     developer: ["stet"],
     // The app pins its pnpm, so the developer installs the one that CI and the image get. The usual
     // first page would download its fonts.
@@ -39,8 +39,8 @@ export const APPS: Readonly<Record<string, NewApp>> = {
   },
   django: {
     heading: "Django",
-    image: "python:3.11-slim",
-    base: ["python3.11"],
+    image: "python:3.15-slim",
+    base: ["python3.15"],
     developer: ["uv", "stet"],
     create: `uv init shop --no-package && cd shop && uv add django==5.2.20
       uv run django-admin startproject shop .`,
@@ -73,7 +73,7 @@ export async function tryNewApp(app: NewApp, work: string, isBuilt: boolean): Pr
   await runCommand("unshare", [...APART, ...visit], { folder: image, variables });
   report(`${heading}: a job runs from the container's layers`);
 
-  const tools = new Set<Program>([...base, "node22", "npm10"]);
+  const tools = new Set<Program>([...base, "node26", "npm11"]);
   if (isBuilt) tools.add("stet");
   await runWorkflow(clone, await createMachine(join(work, "ci"), [...tools]), isBuilt);
   report(`${heading}: the CI job passes in a fresh clone`);

@@ -160,7 +160,6 @@ export class Visitor {
 export async function waitForText(page: Page, text: string): Promise<void> {
   const wanted = text.replaceAll(/\s/g, "");
   const giveUpAtMs = Date.now() + TIMEOUT_MS;
-  // biome-ignore lint/performance/useDomNodeTextContent: what cannot be seen does not count
   while (!(await page.innerText("body")).replaceAll(/\s/g, "").includes(wanted)) {
     if (Date.now() > giveUpAtMs) throw new Error(`does not say "${text}"`);
     await sleep(POLL_MS);

@@ -38,6 +38,7 @@ const fromGit = async (): Promise<string> => `git+file://${ROOT}`;
 export const CELLS: readonly Cell[] = [
   {
     name: "global",
+    // npm only warns of an old Node, and the server brings its own.
     tools: ["node18", "npm10"],
     from: packForNpm,
     commands: 'npm install --global --prefix "$PWD/global" "$STET" && stet new shop',
@@ -45,14 +46,14 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "archive",
-    tools: ["python3.12"],
+    tools: ["python3.15"],
     from: fromArchive,
     commands: `${UNPACK} && stet new shop --language python`,
     ...PYTHON,
   },
   {
     name: "npm",
-    tools: ["node20", "npm10"],
+    tools: ["node26", "npm11"],
     from: packForNpm,
     commands: `npm install "$STET" ${SDK} && ${WRITE}`,
     develop: "npx stet dev -- node app.mjs",
@@ -60,7 +61,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "latest",
-    tools: ["node24", "npm12"],
+    tools: ["node26", "npm12"],
     from: packForNpm,
     commands: 'npm install "$STET" && npx stet new shop',
     ...TYPESCRIPT,
@@ -68,7 +69,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "pnpm",
-    tools: ["node22", "pnpm10"],
+    tools: ["node26", "pnpm10"],
     from: packForNpm,
     commands: `pnpm add "$STET" ${SDK} && ${WRITE}`,
     develop: "pnpm stet dev -- node app.mjs",
@@ -76,7 +77,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "yarn1",
-    tools: ["node20", "yarn1"],
+    tools: ["node26", "yarn1"],
     from: packForNpm,
     commands: `yarn init --yes && yarn add "stet@file:$STET" ${SDK} && ${WRITE}`,
     develop: "yarn stet dev -- node app.mjs",
@@ -84,7 +85,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "yarn4",
-    tools: ["node22", "yarn4"],
+    tools: ["node26", "yarn4"],
     from: packForNpm,
     // As this command asks for where Yarn uses archives.
     commands: `echo "nodeLinker: node-modules" > .yarnrc.yml && yarn init --yes &&
@@ -94,7 +95,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "python",
-    tools: ["node22", "npm10", "python3.11"],
+    tools: ["node26", "npm11", "python3.15"],
     from: packForNpm,
     commands:
       'npm install --global --prefix "$PWD/global" "$STET" && stet new shop --language python',
@@ -102,7 +103,7 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "git",
-    tools: ["node20", "npm10"],
+    tools: ["node26", "npm11"],
     from: fromGit,
     commands: `npm install "$STET" ${SDK} && ${WRITE}`,
     develop: "npx stet dev -- node app.mjs",

@@ -10,15 +10,13 @@ const NODE = `node-linux-${process.arch}`;
 /** Where a tool comes from, and the programs that it puts on the path, by their files. */
 const TOOLS = {
   node18: { source: `${NODE}@18.20.8`, programs: { node: "bin/node" } },
-  node20: { source: `${NODE}@20.20.2`, programs: { node: "bin/node" } },
-  node22: { source: `${NODE}@22.24.0`, programs: { node: "bin/node" } },
-  node24: { source: `${NODE}@24.24.0`, programs: { node: "bin/node" } },
+  node26: { source: `${NODE}@26.15.1`, programs: { node: "bin/node" } },
   npm10: { source: "npm@10.9.11", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
-  npm11: { source: "npm@11.19.1", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
+  npm11: { source: "npm@11.21.3", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
   npm12: { source: "npm@12.2.3", programs: { npm: "bin/npm-cli.js", npx: "bin/npx-cli.js" } },
   pnpm10: { source: "pnpm@10.34.10", programs: { pnpm: "bin/pnpm.cjs" } },
   yarn1: { source: "yarn@1.22.22", programs: { yarn: "bin/yarn.js" } },
-  yarn4: { source: "@yarnpkg/cli-dist@4.9.2", programs: { yarn: "bin/yarn.js" } },
+  yarn4: { source: "@yarnpkg/cli-dist@4.19.0", programs: { yarn: "bin/yarn.js" } },
 } as const;
 /** Those that this machine has are not those of a newcomer. */
 const NOT_THEIRS = /^(node|nodejs|npm|npx|corepack|pnpm|pnpx|yarn|yarnpkg|bun|stet)$/;

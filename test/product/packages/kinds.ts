@@ -76,13 +76,13 @@ export const KINDS: readonly Kind[] = [
   },
   {
     name: "wheel",
-    whyUntried: () => whyNotPrepared(["python3.11"]),
+    whyUntried: () => whyNotPrepared(["python3.15"]),
     make: async () => [copyFromBuild(LIBRARY_WHEEL)],
     tryOut: tryWheel,
   },
   {
     name: "templates",
-    whyUntried: () => whyNotPrepared(["python3.11"]),
+    whyUntried: () => whyNotPrepared(["python3.15"]),
     make: async () => [await npmPackage()],
     tryOut: (port) =>
       tryInstalled(async (folder) => {

@@ -1,5 +1,5 @@
 /** Requests as users write them, right and wrong: made from what a node says of its own API. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ANY_CHARACTER } from "#fixtures/any-character";
 import type { HttpRequest } from "./sim-ports.ts";
 

@@ -1,5 +1,5 @@
 /** The chapters of the story about invocations, their journals and their operators. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT_TYPE } from "#core/model/index";
 import { ENABLE_LINEAGES_RULE, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
@@ -499,7 +499,7 @@ export async function imports(partition: TestPartition): Promise<void> {
 export async function atRandom(partition: TestPartition): Promise<void> {
   const scenario = new Scenario(partition);
   for (const seed of RANDOM_SEEDS) {
-    const [actions = []] = fc.sample(actionsArbitrary, { seed, numRuns: 1 });
+    const [actions = []] = await fc.sample(actionsArbitrary, { seed, numRuns: 1 });
     for (const action of actions) await scenario.play(action);
   }
 }

@@ -1,8 +1,9 @@
 // Prints the two pages with the library's signatures. Each language's own parser reads the source.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { type Node, SyntaxKind } from "typescript/unstable/ast";
-import * as is from "typescript/unstable/ast/is";
+import { type Node, SyntaxKind } from "typescript/ast";
+import * as is from "typescript/ast/is";
+import { createFileSystemLayer } from "typescript/fs";
 import {
   API,
   type Symbol as CompilerSymbol,
@@ -11,7 +12,7 @@ import {
   type Signature,
   SymbolFlags,
   type Type,
-} from "typescript/unstable/sync";
+} from "typescript/sync";
 import manifest from "../../../deploy/packages/library/manifest.json" with { type: "json" };
 import { ROOT } from "../source-files.ts";
 import { wrap } from "./markdown.ts";
@@ -34,10 +35,11 @@ export function signaturesPage(): string {
     files: modules.map(({ file }) => file),
     include: [],
   });
-  const readFile = (name: string) => (name === path ? settings : undefined);
-  const compiler = new API({ cwd: ROOT, fs: { readFile } });
+  const fileSystem = createFileSystemLayer([[path, settings]]);
+  const compiler = new API({ cwd: ROOT });
   try {
-    const project = compiler.updateSnapshot({ openProjects: [path] }).getProject(path) as Project;
+    const snapshot = compiler.createSnapshot({ openProjects: [path], fileSystem });
+    const project = snapshot.getConfiguredProject(path) as Project;
     const printer = new Printer(project);
     return [
       "# Library signatures",

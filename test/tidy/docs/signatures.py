@@ -27,6 +27,8 @@ def name_of(node: ast.stmt) -> str:
         return ast.unparse(node.targets[0])
     if isinstance(node, ast.AnnAssign):
         return ast.unparse(node.target)
+    if isinstance(node, ast.TypeAlias):
+        return node.name.id
     return getattr(node, "name", "")
 
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { layOutTimeAxis, roundTickSpacing, type TimeInterval } from "#console/model/axis";
 
@@ -41,11 +41,11 @@ test("ticks are round numbers with room for their text", () => {
   ]);
 });
 
-test("whatever there is, later is never further left, and everything is within the width", () => {
+test("whatever there is, later is never further left, and everything is within the width", async () => {
   const time = fc.integer({ min: 0, max: 1e9 });
   const stretch = fc.record({ startMs: time, length: time, works: fc.boolean() });
 
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(stretch, { maxLength: 30 }), fc.boolean(), (drawn, folds) => {
       const stretches = drawn.map(({ startMs, length, works }) => {
         return { startMs, endMs: startMs + length, works };

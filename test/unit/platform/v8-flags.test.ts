@@ -26,8 +26,6 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--heap-growing-percent=100",
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
-    "--no-memory-reducer-favors-memory",
-    "--scavenger-max-new-space-capacity-mb=16",
   ];
   const [more] = tagsOf("tell()", tuned);
 

@@ -65,7 +65,7 @@ class InterruptedRunError(RuntimeError):
 running: contextvars.ContextVar[set[Abort]] = contextvars.ContextVar("stet running")
 
 
-async def interruptible(action: Callable[[], Awaitable[T]]) -> T:
+async def interruptible[T](action: Callable[[], Awaitable[T]]) -> T:
     """Runs a step's action so that `interrupt` can stop it."""
     aborts, abort = running.get(set()), Abort()
     aborts.add(abort)

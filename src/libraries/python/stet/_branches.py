@@ -95,7 +95,7 @@ class Branch:
     started: Counter[str] = field(default_factory=Counter)
     running: Counter[str] = field(default_factory=Counter)
 
-    def fork(self, function: str) -> "Branch":
+    def fork(self, function: str) -> Branch:
         """Children that have ended shift no number, since a cache may save them in a replay."""
         self.attempt.count += 1
         self.started[function] = self.started[function] + 1 if self.running[function] else 1

@@ -8,7 +8,7 @@ import uuid
 from collections.abc import Awaitable, Callable, Coroutine, Mapping
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Any, ClassVar, Generic, Literal, Self, TypedDict, TypeVar, TypeVarTuple, Unpack
+from typing import Any, ClassVar, Literal, Self, TypedDict, TypeVar, TypeVarTuple, Unpack
 
 from ._client_requests import (
     Request,
@@ -50,7 +50,7 @@ class InvocationStatus:
 
 
 @dataclass(frozen=True)
-class Invocation(Generic[T]):
+class Invocation[T]:
     """A call. Its methods raise a `StetError` of the kind `not-found` if Stet does not have it."""
 
     _settings: Settings
@@ -95,7 +95,7 @@ class Sent(Invocation[T]):
 
 
 @dataclass(frozen=True)
-class SyncInvocation(Generic[T]):
+class SyncInvocation[T]:
     """Like `Invocation`, but its methods block."""
 
     _invocation: Invocation[T]
@@ -302,7 +302,7 @@ class SyncClient(_BaseClient):
         return SyncInvocation(self._workflow(run, key))
 
 
-def _run(coroutine: Coroutine[Any, Any, T]) -> T:
+def _run[T](coroutine: Coroutine[Any, Any, T]) -> T:
     """A blocking session never suspends, so its coroutines end in one step, without a loop."""
     try:
         coroutine.send(None)

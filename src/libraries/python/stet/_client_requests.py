@@ -39,7 +39,7 @@ class StetError(Exception):
         try:
             members = json.loads(body)
             self.message = str(members["message"])
-        except (ValueError, KeyError, TypeError):
+        except ValueError, KeyError, TypeError:
             members, self.message = {}, _describe_text(status, body)
             self.args = (status, json.dumps({"message": self.message}).encode())
         self.status = status
@@ -96,7 +96,7 @@ class Request(NamedTuple):
 def handler_of(function: Any) -> Handler[Any, Any]:
     try:
         return handler_from_callable(function)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise TypeError(
             f"This {type(function).__name__} is not a handler. Pass a function that is decorated "
             "as one. To run a task, call a handler that passes it to ctx.fan_out"

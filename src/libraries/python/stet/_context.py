@@ -23,7 +23,7 @@ from restate import RestateDurableFuture, TerminalError
 from restate.serde import Serde
 
 from . import _branches, _links, _sdk_runs, _tasks
-from ._fan_out import Item, ItemResults, Task, Value, fan_out
+from ._fan_out import ItemResults, Task, fan_out
 from ._json import present, read
 from ._limit import Limit, Unit
 from ._links import ApprovalRequest
@@ -41,7 +41,7 @@ from ._streams import Stream
 from ._times import SENDS, Timed, is_for_sdk, send_arguments, time_until
 
 if TYPE_CHECKING:
-    from typing_extensions import TypeForm
+    from typing import TypeForm
 
 T = TypeVar("T")
 Args = TypeVarTuple("Args")
@@ -121,7 +121,7 @@ class Features:
         scheduler.require_going()
 
     @names_options()
-    async def fan_out(
+    async def fan_out[Item, Value](
         self,
         task: Task[Item, Value],
         items: Sequence[Item],
@@ -366,7 +366,7 @@ class _Extension(Features):
 _EXTENSION = "_stet_extension"
 
 
-async def host(context: restate.Context, handler: Callable[[Any], Awaitable[T]]) -> T:
+async def host[T](context: restate.Context, handler: Callable[[Any], Awaitable[T]]) -> T:
     """Runs a handler of the library with its context."""
     if is_mock(context) or hasattr(context, _EXTENSION):
         # Another handler calls this one as a function, or a context manager has used `extend`.

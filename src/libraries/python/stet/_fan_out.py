@@ -4,7 +4,7 @@ import json
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import Any, Generic, Literal, TypeVar
+from typing import Any, Literal
 
 import restate
 from restate import TerminalError
@@ -13,16 +13,13 @@ from ._fan_out_parts import Part, call_part
 from ._json import encode
 from ._streamed_step import STREAMS
 
-Item = TypeVar("Item")
-Value = TypeVar("Value")
-
 _ITEMS_MAX = 20_000
 _ITEMS_BYTES_MAX = 8 * 2**20
 _CONCURRENCY_MAX = 200
 
 
 @dataclass(frozen=True)
-class Task(Generic[Item, Value]):
+class Task[Item, Value]:
     """The work for one item of a fan-out. Serve it like any other service."""
 
     name: str
@@ -41,7 +38,7 @@ class Progress:
 
 
 @dataclass(frozen=True, kw_only=True)
-class ItemSuccess(Generic[Value]):
+class ItemSuccess[Value]:
     ok: Literal[True] = True
     value: Value
 
@@ -58,10 +55,10 @@ class ItemFailure:
     error: ItemError
 
 
-ItemResults = list[ItemSuccess[Value] | ItemFailure]
+type ItemResults[Value] = list[ItemSuccess[Value] | ItemFailure]
 
 
-async def fan_out(
+async def fan_out[Item, Value](
     context: restate.Context,
     task: Task[Item, Value],
     items: Sequence[Item],

@@ -7,12 +7,13 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from datetime import timedelta
 from typing import (
-    TYPE_CHECKING,
     Any,
     Generic,
     Literal,
     Never,
     TypedDict,
+    TypeVar,
+    TypeVarTuple,
     Unpack,
     overload,
 )
@@ -22,19 +23,10 @@ from ._json import encode, present
 from ._options import names_options
 from ._provider_errors import PROVIDER_BUSY
 
-if TYPE_CHECKING:
-    from typing_extensions import TypeVar, TypeVarTuple
-
-    # The `Literal` in the bound makes mypy infer `Literal["tokens"]` from "tokens", and not `str`.
-    Unit = TypeVar("Unit", bound=Literal["calls"] | str, default=Never)
-    Unit_co = TypeVar("Unit_co", bound=Literal["calls"] | str, default=Never, covariant=True)
-    Keys = TypeVarTuple("Keys", default=Unpack[tuple[str]])
-else:
-    from typing import TypeVar, TypeVarTuple
-
-    Unit = TypeVar("Unit")
-    Unit_co = TypeVar("Unit_co", covariant=True)
-    Keys = TypeVarTuple("Keys")
+# The `Literal` in the bound makes mypy infer `Literal["tokens"]` from "tokens", and not `str`.
+Unit = TypeVar("Unit", bound=Literal["calls"] | str, default=Never)
+Unit_co = TypeVar("Unit_co", bound=Literal["calls"] | str, default=Never, covariant=True)
+Keys = TypeVarTuple("Keys", default=Unpack[tuple[str]])
 
 #: An amount for each unit of a limit. No value has the second type. Its only effect is that mypy
 #: looks at the amounts after it has inferred the unit from the limit, and so can check them.

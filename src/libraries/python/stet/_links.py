@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import restate
 from restate import RestateDurableFuture, TerminalError
@@ -20,11 +20,9 @@ from ._operation import Operation, call
 from ._readable import require_readable
 from ._retries import run_step
 
-Choice = TypeVar("Choice")
-
 
 @dataclass(frozen=True)
-class ApprovalRequest(Generic[Choice]):
+class ApprovalRequest[Choice]:
     """A question with a link for each answer. Whoever has a link can give that answer."""
 
     title: str

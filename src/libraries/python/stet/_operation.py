@@ -33,7 +33,7 @@ def cancellation() -> CancelledError:
     return CancelledError("cancelled", 409)
 
 
-def wait(future: RestateDurableFuture[T]) -> Operation[T]:
+def wait[T](future: RestateDurableFuture[T]) -> Operation[T]:
     _, value = yield [future]
     result: T = value
     return result
@@ -50,7 +50,7 @@ def call(
     return wait_for_json(context.generic_call(service, handler, encode(parameter), key=key))
 
 
-async def run_alone(operation: Operation[T]) -> T:
+async def run_alone[T](operation: Operation[T]) -> T:
     """Runs an operation on a mocked context. Of several futures, it awaits the first."""
     try:
         futures = next(operation)

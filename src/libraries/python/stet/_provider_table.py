@@ -208,7 +208,7 @@ def _delay_ms_of(error: BaseException) -> int | None:
     for reader in readers:
         try:
             ms = math.ceil(reader())
-        except (KeyError, ValueError, OverflowError):
+        except KeyError, ValueError, OverflowError:
             continue
         if 0 < ms <= _DELAY_MS_MAX:
             return ms

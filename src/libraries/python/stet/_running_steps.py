@@ -7,7 +7,7 @@ import logging
 from collections.abc import Awaitable, Callable, Mapping
 from datetime import timedelta
 from time import monotonic
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import restate
 
@@ -15,8 +15,6 @@ from ._abort import Abort
 from ._http import Connection
 from ._ingress_url import find_ingress_url
 from ._operation import cancellation
-
-T = TypeVar("T")
 
 _TOKEN_HEADER = "stet-heartbeat"
 _NUMBER_HEADER = "stet-attempt"
@@ -138,7 +136,7 @@ _run: contextvars.ContextVar[_Run] = contextvars.ContextVar("stet step")
 _is_plain_handler = contextvars.ContextVar("stet plain handler", default=False)
 
 
-async def run_as_step(
+async def run_as_step[T](
     context: restate.Context, abort: Abort, action: Callable[[], Awaitable[T]], failures: int
 ) -> T:
     """Runs an action once, and lets it use `heartbeat` and `attempt`.

@@ -32,7 +32,7 @@ def _default_of(field: dataclasses.Field[Any]) -> Schema:
     default = factory() if factory in (list, dict) else field.default
     try:
         return {} if default is dataclasses.MISSING else {"default": to_json(default)}
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         # JSON has no form for some defaults, such as an infinite number.
         return {}
 

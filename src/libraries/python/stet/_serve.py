@@ -123,7 +123,7 @@ def _check_caller() -> None:
     raise RuntimeError("Call stet.serve outside async functions, since it runs its own event loop")
 
 
-async def _listen(server: "DrainingServer", host: str, port: int) -> str:
+async def _listen(server: DrainingServer, host: str, port: int) -> str:
     try:
         return await server.listen(host, port)
     except OSError as error:
@@ -175,7 +175,7 @@ def _read_name(option: str | None) -> str:
     return option
 
 
-def _handle_signals(server: "DrainingServer", timeout_seconds: float) -> asyncio.Future[int]:
+def _handle_signals(server: DrainingServer, timeout_seconds: float) -> asyncio.Future[int]:
     """Returns the future number of the first signal.
 
     Neither the timeout nor the second signal needs the event loop, which a handler may block.

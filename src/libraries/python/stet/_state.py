@@ -6,14 +6,14 @@ import re
 from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
-from typing import TYPE_CHECKING, Generic, TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from . import _hints, _paths
 from ._readable import require_readable
 from ._serde import StateSerde
 
 if TYPE_CHECKING:
-    from typing_extensions import TypeForm
+    from typing import TypeForm
 
 T = TypeVar("T")
 Part = TypeVar("Part")
@@ -45,7 +45,7 @@ class Condition:
         require_comparable(self.field, type(self.value))
 
 
-class Field(Generic[T]):
+class Field[T]:
     """A string, number or boolean in the state, by which `list` selects and sorts."""
 
     def __init__(self, name: str, hint: object, declaration: str) -> None:

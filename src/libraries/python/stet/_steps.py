@@ -35,7 +35,7 @@ class StepOptions(PermitOptions[T, Unit], RetryOptions, Generic[T, Unit], total=
     """Sees each error of the function first. If it returns None, the library's table decides."""
 
 
-def limited_step(
+def limited_step[T](
     scheduler: Scheduler,
     options: StepOptions[T, Any],
     create: Callable[[RunStep], Operation[T]],

@@ -40,7 +40,7 @@ def streamed_step(
 
     try:
         begin = (yield from ask("open", **draft_options))["begin"]
-    except (CancelledError, AbandonedError):
+    except CancelledError, AbandonedError:
         # The stream has still opened this step's writer. If it refuses instead, the step must not
         # abandon anything: an open writer would belong to another step.
         yield from ask("abandon")

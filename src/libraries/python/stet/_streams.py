@@ -4,7 +4,7 @@ import functools
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from typing import Any, Generic, Literal, TypeVar, TypeVarTuple, Unpack
+from typing import Any, Literal, TypeVar, TypeVarTuple, Unpack
 
 from restate import TerminalError
 
@@ -22,7 +22,6 @@ from ._steps import Action, StepOptions, limited_step, recordable
 from ._streamed_step import STREAMS, streamed_step
 
 T = TypeVar("T")
-Message = TypeVar("Message")
 Args = TypeVarTuple("Args")
 
 
@@ -33,7 +32,7 @@ class StreamEnd:
 
 
 @dataclass(frozen=True)
-class StreamPage(StreamEnd, Generic[Message]):
+class StreamPage[Message](StreamEnd):
     messages: Sequence[Message]
 
 
@@ -47,7 +46,7 @@ class SharedStream:
     expires_at: datetime
 
 
-class Stream(Generic[Message]):
+class Stream[Message]:
     """If Stet refuses an operation of a stream, awaiting it raises the SDK's `TerminalError`."""
 
     def __init__(self, scheduler: Scheduler, name: str, message_type: object) -> None:

@@ -8,7 +8,7 @@ import restate
 
 from ._context import Context
 from ._definitions import HandlerOptions, JobOptions, Service
-from ._fan_out import Item, Task, Value
+from ._fan_out import Task
 from ._fan_out_parts import run_part
 from ._limit import Unit
 from ._options import names_options
@@ -17,11 +17,13 @@ from ._serde import TypedSerde
 
 class _Decorator(Protocol):
     @overload
-    def __call__(
+    def __call__[Item, Value](
         self, function: Callable[[Context, Item], Awaitable[Value]], /
     ) -> Task[Item, Value]: ...
     @overload
-    def __call__(self, function: Callable[[Context, Item], Value], /) -> Task[Item, Value]: ...
+    def __call__[Item, Value](
+        self, function: Callable[[Context, Item], Value], /
+    ) -> Task[Item, Value]: ...
 
 
 @names_options(HandlerOptions, restate.Service.handler)

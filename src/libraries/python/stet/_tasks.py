@@ -15,14 +15,12 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field
 from types import FrameType
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from . import _branches
 
-T = TypeVar("T")
-
-#: `asyncio.as_completed` is a generator up to Python 3.12, and then makes an object.
-_AS_COMPLETED = ("as_completed", "_AsCompletedIterator.__init__")
+#: `asyncio.as_completed` starts its tasks in this function.
+_AS_COMPLETED = "_AsCompletedIterator.__init__"
 #: At most this many frames lie between it and the task factory, with room for other factories.
 _FRAMES_MAX = 8
 
@@ -165,7 +163,7 @@ def _current_batch(attempt: Family) -> _Batch | None:
             is_ensured = True
         elif not is_ensured:
             continue
-        if frame.f_code.co_qualname in _AS_COMPLETED and frame.f_globals is vars(asyncio.tasks):
+        if frame.f_code.co_qualname == _AS_COMPLETED and frame.f_globals is vars(asyncio.tasks):
             if attempt.batch is None or attempt.batch.frame is not frame:
                 given = _given_to(frame)
                 bare = (each for each in dict.fromkeys(given) if not asyncio.isfuture(each))
@@ -180,20 +178,20 @@ def _given_to(frame: FrameType) -> Any:
     return given if isinstance(given, Sequence | dict | type({}.values())) else ()
 
 
-def _as_coroutine(awaitable: Awaitable[T]) -> Coroutine[Any, Any, T]:
+def _as_coroutine[T](awaitable: Awaitable[T]) -> Coroutine[Any, Any, T]:
     async def wrap() -> T:
         return await awaitable
 
     return awaitable if inspect.iscoroutine(awaitable) else wrap()
 
 
-def _start(awaitables: Iterable[Awaitable[T]]) -> list[asyncio.Future[T]]:
+def _start[T](awaitables: Iterable[Awaitable[T]]) -> list[asyncio.Future[T]]:
     if isinstance(awaitables, Set) and not all(map(asyncio.isfuture, awaitables)):
         raise TypeError("A replay would start the members of a set in another order. Use a list")
     return [asyncio.ensure_future(each) for each in dict.fromkeys(awaitables)]
 
 
-def as_completed(awaitables: Iterable[Awaitable[T]]) -> Iterator[Awaitable[T]]:
+def as_completed[T](awaitables: Iterable[Awaitable[T]]) -> Iterator[Awaitable[T]]:
     """Like `asyncio.as_completed`, but it starts the awaitables in the order of any iterator."""
     tasks = _start(awaitables)
     done: asyncio.Queue[asyncio.Future[T]] = asyncio.Queue()
@@ -206,7 +204,7 @@ def as_completed(awaitables: Iterable[Awaitable[T]]) -> Iterator[Awaitable[T]]:
     return (next_result() for _ in tasks)
 
 
-async def wait(
+async def wait[T](
     awaitables: Iterable[Awaitable[T]],
     *,
     return_when: Literal["ALL_COMPLETED", "FIRST_COMPLETED", "FIRST_EXCEPTION"] = "ALL_COMPLETED",

@@ -62,7 +62,7 @@ async def create_token(url: str, token: str, **limits: Unpack[_Limits]) -> EndUs
         if status == 201:
             return EndUserToken(answer["token"], datetime.fromisoformat(answer["expires_at"]))
         message = str(answer["message"])
-    except (ValueError, KeyError, TypeError):
+    except ValueError, KeyError, TypeError:
         pass
     raise TokenError(status, message)
 

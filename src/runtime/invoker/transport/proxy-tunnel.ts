@@ -67,7 +67,7 @@ export class ProxyTunnel extends Duplex {
     this.#carrier = carrier;
     const connected = proxy.protocol === "https:" ? "secureConnect" : "connect";
     carrier.once(connected, () => carrier.write(connectRequest(target, proxy)));
-    carrier.on("data", (chunk) => this.#receive(chunk));
+    carrier.on("data", (chunk: Buffer) => this.#receive(chunk));
     carrier.on("end", () => {
       if (this.#isOpen) this.push(null);
       else this.#refuse("closed the connection", true);

@@ -1,7 +1,7 @@
 /** What the original's web UI and command line read and change beside deployments and services. */
 
 import { deepEqual, equal, match } from "node:assert/strict";
-import { createServer, type IncomingHttpHeaders } from "node:http2";
+import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 
 import { CheckList, USUAL_WAY } from "../support/check.ts";
@@ -104,7 +104,7 @@ list.add(
   async (context) => {
     const name = context.unique("Serdes");
     const seen: string[] = [];
-    const server = createServer().on("stream", (stream, headers: IncomingHttpHeaders) => {
+    const server = createServer().on("stream", (stream: ServerHttp2Stream, headers) => {
       const path = String(headers[":path"]);
       const type = "application/vnd.restate.endpointmanifest.v4+json";
       if (path === "/discover") {

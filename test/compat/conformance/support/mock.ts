@@ -209,7 +209,9 @@ export class MockServer {
   constructor(way: Way) {
     this.#way = way;
     this.#server = createServer({ settings: { maxConcurrentStreams: 1000 } });
-    this.#server.on("stream", (stream, headers) => this.#handle(stream, headers));
+    this.#server.on("stream", (stream: ServerHttp2Stream, headers) =>
+      this.#handle(stream, headers),
+    );
     this.#server.on("sessionError", () => {});
   }
 

@@ -7,7 +7,7 @@
   <artifactId>deployment</artifactId>
   <version>0</version>
   <properties>
-    <maven.compiler.release>17</maven.compiler.release>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <sdk.version>2.4.0</sdk.version>
   </properties>

@@ -7,19 +7,17 @@ import time
 import uuid
 from collections.abc import Awaitable, Callable
 from pathlib import Path
-from typing import TypeVar
 
 import restate
 
 LEDGER = os.environ["LEDGER"]
-T = TypeVar("T")
 
 
 class PlannedError(Exception):
     pass
 
 
-async def counted(
+async def counted[T](
     context: restate.Context, call: str, step: str, work: Callable[[], Awaitable[T]]
 ) -> T:
     """Does `work` as one run of a step. Call it inside the step, so that no replay counts."""

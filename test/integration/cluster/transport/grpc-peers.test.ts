@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import * as grpc from "@grpc/grpc-js";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { appendOf, FINGERPRINT, Journal, TestNode } from "./transport-harness.ts";

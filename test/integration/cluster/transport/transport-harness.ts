@@ -91,7 +91,7 @@ export class Relay {
       [far, near],
     ] as const) {
       this.#sockets.add(from);
-      from.on("data", (bytes) => {
+      from.on("data", (bytes: Buffer) => {
         if (this.bytesPerSecond !== undefined) void trickle(bytes, from, to, this.bytesPerSecond);
         else if (!to.write(bytes)) from.pause();
       });

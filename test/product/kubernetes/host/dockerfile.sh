@@ -22,7 +22,7 @@ base=$(buildah from --pull-never docker.io/library/debian:bookworm-slim)
 buildah add "$base" "$work/node" /usr/local
 buildah config --env NODE_EXTRA_CA_CERTS=/usr/local/authorities.crt \
   --env "npm_config_registry=$(npm config get registry)" "$base"
-buildah commit --rm "$base" docker.io/library/node:24-bookworm-slim
+buildah commit --rm "$base" docker.io/library/node:26-bookworm-slim
 
 cd "$checkout"
 buildah build --isolation chroot --pull-never --format docker --build-arg REVISION=dockerfile \

@@ -63,7 +63,7 @@ export async function tryTemplates(stet: string): Promise<void> {
   for (const template of ["greeter", "agent"]) {
     for (const language of Object.keys(LIBRARIES)) {
       await inUserFolder(
-        ["node22", "npm10", "python3.11"],
+        ["node26", "npm11", "python3.15"],
         async (folder, run) => {
           await run("stet", "new", "first", "--template", template, "--language", language);
           await tryClone(folder, language, run);

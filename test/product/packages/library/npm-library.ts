@@ -62,14 +62,14 @@ const STRICT = [
 const NODENEXT = [...STRICT, "--module", "nodenext", "application.mts", "application.cts"];
 const BUNDLER = [...STRICT, "--module", "preserve", "--moduleResolution", "bundler", "bundled.ts"];
 
-/** Tries the file with two versions each of Node, npm and TypeScript. */
+/** Tries the file with two versions each of npm and TypeScript. */
 export async function tryNpmLibrary(): Promise<void> {
-  await inUserFolder(["node22", "npm10"], async (folder, run) => {
+  await inUserFolder(["node26", "npm11"], async (folder, run) => {
     await install(folder, run, LIBRARY_TARBALL);
     await run("npm", "install", "typescript@5.9");
     await useLibrary(run, THEIR_COMPILER);
   });
-  await inUserFolder(["node24", "npm11"], async (folder, run) => {
+  await inUserFolder(["node26", "npm12"], async (folder, run) => {
     await install(folder, run, LIBRARY_TARBALL);
     await useLibrary(run, OUR_COMPILER);
   });

@@ -17,7 +17,7 @@ print(importlib.metadata.version("stet-library"))`;
 
 /** The git address takes what is committed. */
 export function tryWheel(): Promise<void> {
-  return inUserFolder(["python3.11"], async (folder, run) => {
+  return inUserFolder(["python3.15"], async (folder, run) => {
     const pip = (...words: string[]) => run(PYTHON, ...PIP, ...words);
     await run("python3", "-m", "venv", ".venv");
     await pip("install", "pytest", "packaging");

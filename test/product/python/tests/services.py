@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta
-from typing import Any, TypeVar
+from typing import Any
 
 import pydantic
 import restate
@@ -21,8 +21,6 @@ import failing
 import imports
 import jobs
 import shop
-
-T = TypeVar("T")
 
 WAIT = 50
 MOMENT = timedelta(milliseconds=100)
@@ -117,7 +115,7 @@ class Work:
         until(lambda: all(self.starts[name] for name in names))
 
 
-def until(probe: Callable[[], T]) -> T:
+def until[T](probe: Callable[[], T]) -> T:
     deadline = time.monotonic() + WAIT
     while not (found := probe()):
         assert time.monotonic() < deadline

@@ -27,7 +27,7 @@ untyped: Any = stet
 class Cart:
     user: str
     orders: list[Order]
-    parent: "Cart | None" = None
+    parent: Cart | None = None
 
 
 def discover(definition: restate.Servable) -> Any:
@@ -209,7 +209,7 @@ def test_a_scope_in_metadata_that_has_no_effect_gets_a_warning(
 
 class Address(pydantic.BaseModel):
     zip_code: str = pydantic.Field(alias="zip", description="Five digits")
-    forward: "Address | None" = None
+    forward: "Address | None" = None  # noqa: UP037
 
 
 @dataclass(frozen=True)
@@ -218,7 +218,7 @@ class Parcel:
     due: datetime
     to: list[Address]
     weights: dict[str, float]
-    inner: "Parcel | None" = None
+    inner: Parcel | None = None
     count: int = 1
 
 

@@ -156,13 +156,15 @@ def test_a_plain_handler_keeps_its_step_after_a_foreign_await(server: Server) ->
 
 
 def test_a_call_of_an_earlier_library_keeps_its_errors(server: Server) -> None:
-    methods = ("Stream.create", "Features.list", "ServerInvocationContext.service_call")
+    unexpected = "() got an unexpected keyword argument 'nope'"
 
     assert server.call(earlier) == [
         *("done", "done", "overflow", "overflow"),
         "The limit own-keys counts each tenant or key, and this call has no scope",
         'A step has no option "nope"',
-        *(f"{method}() got an unexpected keyword argument 'nope'" for method in methods),
+        f"Stream.create{unexpected}",
+        f"Features.list{unexpected}. Did you mean 'scope'?",
+        f"ServerInvocationContext.service_call{unexpected}. Did you mean 'scope'?",
     ]
     outcomes = server.call(present)
     assert outcomes[:4] == ["done"] * 4

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime
 from decimal import Decimal
-from typing import Any, Generic, Literal, NotRequired, TypedDict, TypeVar
+from typing import Any, Literal, NotRequired, TypedDict
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -16,7 +16,6 @@ import stet
 from restate.handler import handler_from_callable
 from stet._json import read
 
-T = TypeVar("T")
 NOON = datetime(2027, 1, 1, 12)
 
 
@@ -102,7 +101,7 @@ class Lion(Cat):
     mane: bool = True
 
 
-class Box(pydantic.BaseModel, Generic[T]):
+class Box[T](pydantic.BaseModel):
     content: T
 
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseBoundedJson, parseJsonWithLongStrings } from "#api/admin/bounded-json";
 import { ANY_CHARACTER } from "#fixtures/any-character";

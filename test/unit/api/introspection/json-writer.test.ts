@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { JsonWriter } from "#api/introspection/results/json-writer";
 import { ANY_CHARACTER } from "#fixtures/any-character";
@@ -13,9 +13,9 @@ const texts = fc.oneof(
   fc.string({ unit: ANY_CHARACTER, maxLength: 300, size: "max" }),
 );
 
-test("values are written as JSON.stringify writes them", () => {
+test("values are written as JSON.stringify writes them", async () => {
   const numbers = fc.oneof(fc.maxSafeInteger(), fc.nat(2 ** 32), fc.constantFrom(0, 10, 1e9));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(fc.jsonValue(), texts, numbers), (value) => {
       expect(written((writer) => writer.value(value))).toBe(JSON.stringify(value));
     }),
@@ -23,8 +23,8 @@ test("values are written as JSON.stringify writes them", () => {
   );
 });
 
-test("UTF-8 is written as its text is", () => {
-  fc.assert(
+test("UTF-8 is written as its text is", async () => {
+  await fc.assert(
     fc.property(texts, (text) => {
       expect(written((writer) => writer.utf8(Buffer.from(text)))).toBe(JSON.stringify(text));
     }),
@@ -32,8 +32,8 @@ test("UTF-8 is written as its text is", () => {
   );
 });
 
-test("bytes are written as numbers, or in hexadecimal", () => {
-  fc.assert(
+test("bytes are written as numbers, or in hexadecimal", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array(), (bytes) => {
       expect(written((writer) => writer.value(bytes))).toBe(JSON.stringify([...bytes]));
       expect(written((writer) => writer.hex(bytes))).toBe(

@@ -1,5 +1,5 @@
 // Patterns find the same in the engine as here, and none makes it try every way to place its parts.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
 import { QueryEngine, quoteSqlString } from "#api/introspection/engine/query-engine";
@@ -30,7 +30,10 @@ const textOf = (...characters: readonly string[]) =>
 const ODD = ["a", "a", "a", "B", "_", "%", "\\", ".", "\n", "'", "é", "😀"];
 
 test("a pattern with stars fits the same texts as it does in a token", async () => {
-  const pairs = fc.sample(fc.tuple(textOf("a", "a", "*", "*", "\0", ...ODD), textOf(...ODD)), 150);
+  const pairs = await fc.sample(
+    fc.tuple(textOf("a", "a", "*", "*", "\0", ...ODD), textOf(...ODD)),
+    { numRuns: 150 },
+  );
   const cases = pairs.flatMap(([pattern, text]) =>
     [text, pattern.replaceAll("*", text), pattern.replaceAll("*", "")].map((each) => ({
       pattern,
@@ -50,7 +53,8 @@ test("a pattern with stars fits the same texts as it does in a token", async () 
 
 test.each(["LIKE", "NOT ILIKE"])("%s finds what the engine's own does", async (operator) => {
   const part = textOf("a", "b", "B", "_", "\\%", "\\\\", "\\a", ".", "\n", "É");
-  const cases = fc.sample(fc.tuple(part, part, textOf(...ODD)), 100).map(([one, other, text]) => {
+  const samples = await fc.sample(fc.tuple(part, part, textOf(...ODD)), { numRuns: 100 });
+  const cases = samples.map(([one, other, text]) => {
     const pattern = `%${one}%${other}_`;
     const fitting = `${text}${one}${text}${other}${text}`.replace(/\\(.)/g, "$1");
     return `${quoteSqlString(fitting.toLowerCase())} ${operator} ${quoteSqlString(pattern)}`;

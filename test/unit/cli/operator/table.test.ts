@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { displayWidthOf } from "#cli/operator/fit-table";
 import { renderBorderedTable, renderTable } from "#cli/operator/table";
@@ -84,7 +84,7 @@ test("letters that take two columns count twice", () => {
 
 test.each([renderTable, renderBorderedTable])(
   "%o fits every width, and loses nothing",
-  (render) => {
+  async (render) => {
     const cell = fc.string({
       unit: fc.constantFrom(..."x x注🙂\u001b"),
       maxLength: 120,
@@ -92,7 +92,7 @@ test.each([renderTable, renderBorderedTable])(
     });
     const rows = fc.array(fc.array(cell, { minLength: 6, maxLength: 6 }), { maxLength: 3 });
     const count = (text: string) => text.match(/[x注🙂]/gu)?.length;
-    fc.assert(
+    await fc.assert(
       fc.property(rows, fc.integer({ min: 20, max: 200 }), (cells, width) => {
         const text = render([..."ABCDEF"], cells, width);
 

@@ -1,5 +1,5 @@
 // Any sequence of changes is carried out on a Map as well; both must answer the same.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ChurningMap } from "#base/churning-map";
 
@@ -12,8 +12,8 @@ const changes = fc.array(
   { maxLength: 200 },
 );
 
-test("a churning map answers as a map does, in the order of its keys", () => {
-  fc.assert(
+test("a churning map answers as a map does, in the order of its keys", async () => {
+  await fc.assert(
     fc.property(changes, (list) => {
       const map = new ChurningMap<number, string>();
       const model = new Map<number, string>();

@@ -1,5 +1,5 @@
 // Accepted and refused texts of the original are in ../../ingress/recorded-delays.json.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { formatDuration, parseDuration, parseDurationMs } from "#base/duration";
 
@@ -53,8 +53,8 @@ describe("a duration", () => {
     expect(formatDuration(durationMs)).toBe(text);
   });
 
-  test("what is printed reads back as the same duration", () => {
-    fc.assert(
+  test("what is printed reads back as the same duration", async () => {
+    await fc.assert(
       fc.property(fc.nat({ max: 10 ** 12 }), fc.nat({ max: 999 }), (wholeMs, us) => {
         const readMs = parseDurationMs(formatDuration(wholeMs + us / 1_000));
         expect(Math.round(readMs * 1_000)).toBe(wholeMs * 1_000 + us);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Heap, IndexedHeap, NO_HEAP_INDEX } from "#base/heap";
 
@@ -24,7 +24,7 @@ const step = fc.record({
 });
 
 describe("a heap", () => {
-  test("has the first item of a plain list at hand, and items know their places", () => {
+  test("has the first item of a plain list at hand, and items know their places", async () => {
     const property = fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const heap = new ItemHeap();
       let list: Item[] = [];
@@ -50,10 +50,10 @@ describe("a heap", () => {
       expect(list.every(({ place }) => place === NO_HEAP_INDEX)).toBe(true);
       expect(heap.first).toBeUndefined();
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 
-  test("of items that do not know their places removes any of them", () => {
+  test("of items that do not know their places removes any of them", async () => {
     const property = fc.property(fc.array(step, { maxLength: 100 }), (steps) => {
       const heap = new IndexedHeap<{ readonly key: number }>((left, right) => left.key < right.key);
       let list: { readonly key: number }[] = [];
@@ -70,6 +70,6 @@ describe("a heap", () => {
         expect(heap.first?.key).toBe(list.map((each) => each.key).sort((a, b) => a - b)[0]);
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   parseJsonKeepingText,
@@ -38,7 +38,7 @@ test("parts of a value stay as they were written", () => {
   ]);
 });
 
-test("everything is laid out as JavaScript does it, and back", () => {
+test("everything is laid out as JavaScript does it, and back", async () => {
   const check = (value: unknown): void => {
     const [short, long] = [JSON.stringify(value), JSON.stringify(value, undefined, 2)];
     expect([reformatJson(long), reformatJson(short, 2), printJson(value)]).toEqual([
@@ -47,5 +47,5 @@ test("everything is laid out as JavaScript does it, and back", () => {
       short,
     ]);
   };
-  fc.assert(fc.property(fc.jsonValue({ maxDepth: 4 }), check));
+  await fc.assert(fc.property(fc.jsonValue({ maxDepth: 4 }), check));
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { isSafePathSegment, PathSegmentError, urlPath } from "#base/url-path";
 
@@ -6,9 +6,9 @@ test.each(["", ".", ".."])("%j is refused", (text) => {
   expect(() => urlPath`/a/${text}/b`).toThrow(PathSegmentError);
 });
 
-test("any other text is one segment to a parser of URLs, and comes out as it went in", () => {
+test("any other text is one segment to a parser of URLs, and comes out as it went in", async () => {
   const unit = fc.constantFrom(".", "/", "\\", "%2e", "%2F", "?", "#", ";", " ", "\t", "é", "😀");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit }).filter(isSafePathSegment), (text) => {
       const { pathname } = new URL(urlPath`/a/${text}/b`, "http://node");
 

@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { constants, type ZstdCompress, zstdCompressSync, zstdDecompressSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WireFormatError } from "#base/byte-reader";
@@ -102,7 +102,7 @@ test("ciphertext loses its padding", () => {
   expect(compressed(padded).length).toBeLessThan(87_000);
 });
 
-test("any mix of fields, text and noise comes back", () => {
+test("any mix of fields, text and noise comes back", async () => {
   const noise = zstdCompressSync(TEXT);
   const part = fc
     .tuple(fc.constantFrom(TEXT, noise, Buffer.alloc(40_000)), fc.nat(30_000), fc.nat(15))
@@ -116,7 +116,7 @@ test("any mix of fields, text and noise comes back", () => {
     return plain.equals(decompress(stored));
   });
 
-  fc.assert(property, { seed: 7 });
+  await fc.assert(property, { seed: 7 });
 });
 
 test("a row reuses the frame that another version of zstd has put into the log", () => {
@@ -165,7 +165,7 @@ test("a Node whose streams have no native handle uses the one-shot functions", (
   expect(target.equals(TEXT)).toBe(true);
 });
 
-test("the cache never returns a frame that it has overwritten", () => {
+test("the cache never returns a frame that it has overwritten", async () => {
   const property = fc.property(fc.array(fc.nat(40), { minLength: 30 }), (lengths) => {
     const cache = new FrameCache(100);
     return lengths.every((length, newest) => {
@@ -176,7 +176,7 @@ test("the cache never returns a frame that it has overwritten", () => {
     });
   });
 
-  fc.assert(property, { seed: 7 });
+  await fc.assert(property, { seed: 7 });
 });
 
 test.each([

@@ -1,5 +1,5 @@
 // Method: the same random batches for the rows and for a plain map; then the same questions.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 
 import { WriteBatch } from "#engine";
@@ -18,8 +18,8 @@ const change = fc.oneof(
   fc.record({ kind: fc.constant("delete-range" as const), from: key, count: fc.nat(2_000) }),
 );
 
-test("rows are in order, each once, as a map has them", () => {
-  fc.assert(
+test("rows are in order, each once, as a map has them", async () => {
+  await fc.assert(
     fc.property(
       fc.array(change, { maxLength: 12 }),
       key,

@@ -1,6 +1,6 @@
 // Random frame sequences, cut into random chunks: the parser must deliver the same frames however
 // the bytes arrive, from a buffer that is overwritten after every chunk as the socket's is.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
 import { type Frame, FrameParser } from "#http2/frame-parser";
@@ -52,8 +52,8 @@ function parse(bytes: Buffer, chunkSizes: readonly number[]): PlainFrame[] {
 }
 
 describe("frames", () => {
-  test("are the same however the bytes are cut", () => {
-    fc.assert(
+  test("are the same however the bytes are cut", async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyFrame, { maxLength: 20 }),
         fc.array(fc.integer({ min: 1, max: 200 }), { minLength: 1, maxLength: 10 }),

@@ -1,5 +1,5 @@
 // RFC 7541, appendix C: every decoding example, with the dynamic table compared after each block.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
 import { HpackDecoder } from "#http2/hpack-decoder";
@@ -226,8 +226,8 @@ describe("malformed blocks are compression errors", () => {
     expect(() => newDecoder().decode(block, 0, block.length)).toThrow(ConnectionFault);
   });
 
-  test("arbitrary bytes either decode or are a compression error", () => {
-    fc.assert(
+  test("arbitrary bytes either decode or are a compression error", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (raw) => {
         const block = Buffer.from(raw);
         try {
@@ -271,10 +271,10 @@ describe("limits", () => {
   });
 });
 
-test("what the encoder writes, the decoder reads", () => {
+test("what the encoder writes, the decoder reads", async () => {
   const encoder = new HpackEncoder({ scheme: "http", authority: "127.0.0.1:9080" });
   const value = fc.string({ unit: fc.constantFrom(..."abc/+= \u00e9\u00ff~") });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.constantFrom("accept", "x-custom", "authorization", "date"), value)),
       fc.constantFrom("/invoke/A/b", "/discover"),

@@ -1,6 +1,6 @@
 // RFC 7541, appendix B. The code is rebuilt here from its published corner entries, not from the
 // decoder's own table, so that an error in the lengths shows.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 
 import { decodeHuffman } from "#http2/hpack-huffman";
@@ -78,8 +78,8 @@ test.each([
   expect(decodeHex(hex)).toBe(text);
 });
 
-test("sequences of the published codes decode to their symbols", () => {
-  fc.assert(
+test("sequences of the published codes decode to their symbols", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom(...ENTRIES), { maxLength: 40 }), (entries) => {
       const source = pack(entries.map(([, value, bits]) => code(value, bits)));
       const expected = String.fromCharCode(...entries.map(([symbol]) => symbol));

@@ -1,7 +1,7 @@
 // Random sequences of writes, takes and releases. What was taken is kept as it was at that moment;
 // parsed again, it must hold every stream's bytes in order, ended once, in frames of legal size,
 // and the memory of a take must not change before its release.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
 import { FrameParser } from "#http2/frame-parser";
@@ -132,8 +132,8 @@ function run(actions: readonly Action[]): void {
 }
 
 describe("output", () => {
-  test("holds every stream's bytes in order, whatever is mixed", () => {
-    fc.assert(
+  test("holds every stream's bytes in order, whatever is mixed", async () => {
+    await fc.assert(
       fc.property(fc.array(anyAction, { maxLength: 80 }), (actions) => run(actions)),
       { numRuns: 500 },
     );

@@ -1,6 +1,6 @@
 // Method: placement runs against model groups, from random clusters in which nodes are down while
 // the replication changes or nodes drain. fast-check has a fixed seed, and prints a failing case.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
 import { planPlacement } from "../../../../cluster/placement/plan-placement.ts";
@@ -23,7 +23,7 @@ function modelOf(nodeCount: number, zones: readonly string[], nodeCopies: number
   return new PlacementModel(table, nodes);
 }
 
-test("no plan leaves a partition without a live majority, or drops a live copy for a dead one", () => {
+test("no plan leaves a partition without a live majority, or drops a live copy for a dead one", async () => {
   const property = fc.property(clusters, ({ nodeCount, zones, before, after, dead, draining }) => {
     const model = modelOf(nodeCount, zones, before);
     for (const nodeId of dead) model.change(nodeId, { isAlive: false });
@@ -44,7 +44,7 @@ test("no plan leaves a partition without a live majority, or drops a live copy f
       model.follow();
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 150 });
+  await fc.assert(property, { seed: 1, numRuns: 150 });
 });
 
 test("a change turns back if the copy that was to stay is lost before the others have left", () => {

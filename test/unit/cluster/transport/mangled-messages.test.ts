@@ -1,5 +1,5 @@
 // What nodes say to each other, with bytes changed, cut or repeated.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, test } from "vitest";
 import { WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
@@ -113,8 +113,8 @@ describe("a mangled message between nodes", () => {
     ["greeting", [hello], decodeHello],
     ["error", [encodeError(new Error("no"))], decodeError],
     ["frame of a snapshot", snapshotFrames, decodeSnapshotFrame],
-  ])("that is a %s is read or refused by type", (_name, samples, read) => {
-    fc.assert(
+  ])("that is a %s is read or refused by type", async (_name, samples, read) => {
+    await fc.assert(
       fc.property(mangled(samples), (bytes) => {
         readOrRefused(bytes, [WireFormatError], read);
       }),

@@ -1,6 +1,6 @@
 // Method: the first release read and wrote some messages with codecs of its own, which stand here
 // as it had them. Its nodes, and handlers and programs built with it, have to understand today's.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, test } from "vitest";
 import { decodeUnprefixed, encodeUnprefixed } from "#base/unprefixed-codec";
 import {
@@ -175,7 +175,7 @@ const MESSAGES: readonly (readonly [string, unknown, fc.Arbitrary<object>])[] = 
   ],
 ];
 
-test.each(MESSAGES)("%s means the same to the first release", (name, codec, messages) => {
+test.each(MESSAGES)("%s means the same to the first release", async (name, codec, messages) => {
   const released = codec as Codec<object>;
   const today = protoCodecOf<object>(name);
 
@@ -187,5 +187,5 @@ test.each(MESSAGES)("%s means the same to the first release", (name, codec, mess
     );
   });
 
-  fc.assert(check, { seed: 610_430, numRuns: 200 });
+  await fc.assert(check, { seed: 610_430, numRuns: 200 });
 });

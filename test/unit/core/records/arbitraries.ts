@@ -1,5 +1,5 @@
 /** Generators that the tests of records share. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 
 /** A generator for each case of a union: leaving one out does not compile. */

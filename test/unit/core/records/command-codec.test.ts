@@ -1,6 +1,6 @@
 // What is written into the log is what is read from it, for every command.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type {
   AttemptEvent,
@@ -576,14 +576,14 @@ const commands: Cases<Command> = {
 };
 
 describe("a record", () => {
-  test.each(Object.keys(commands) as Command["kind"][])("of %s survives the log", (kind) => {
+  test.each(Object.keys(commands) as Command["kind"][])("of %s survives the log", async (kind) => {
     const fields = commands[kind] as Record<string, fc.Arbitrary<unknown>>;
     const record = fc.record({
       timeMs: uint,
       command: fc.record({ kind: fc.constant(kind), ...fields }) as fc.Arbitrary<unknown>,
     }) as fc.Arbitrary<Parameters<typeof encodeRecord>[0]>;
 
-    fc.assert(
+    await fc.assert(
       fc.property(record, (written) => {
         expect(decodeRecord(encodeRecord(written))).toEqual(written);
       }),
@@ -591,11 +591,11 @@ describe("a record", () => {
     );
   });
 
-  test("that is cut short or damaged is an error, never a crash or a hang", () => {
+  test("that is cut short or damaged is an error, never a crash or a hang", async () => {
     const anyCommand = union<Command>(commands);
     const damaged = fc.tuple(fc.record({ timeMs: uint, command: anyCommand }), fc.nat(), fc.nat());
 
-    fc.assert(
+    await fc.assert(
       fc.property(damaged, ([written, where, byte]) => {
         const data = encodeRecord(written);
         const flipped = data.slice();

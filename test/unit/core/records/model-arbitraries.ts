@@ -1,5 +1,5 @@
 /** Random values of the domain, for the tests of codecs. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type {
   Failure,
   Future,

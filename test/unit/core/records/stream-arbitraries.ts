@@ -1,5 +1,5 @@
 /** Generators of what records say about streams. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { StreamCall, StreamRequest, StreamWrite } from "#core/model/index";
 import type { StreamMessage } from "#core/state-machine/streams/handler-calls";
 import {

@@ -1,5 +1,5 @@
 // When schedules are due, also where clocks are changed.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ScheduleTiming } from "#core/model/index";
 import { findCronProblem, firstDueTimeAfter, lastDueTimeUpTo } from "#core/schedules/index";
@@ -40,19 +40,22 @@ const TIMINGS: readonly ScheduleTiming[] = [
   { kind: "dates", timesMs: [SOME_MS, SOME_MS + 1, SOME_MS + 5_000_000] },
 ];
 
-test.each(TIMINGS)("the last due time up to the next one is the next one: $kind", (timing) => {
-  const time = fc.integer({ min: SOME_MS - 10_000_000, max: SOME_MS + 2_000_000_000 });
-  fc.assert(
-    fc.property(time, (timeMs) => {
-      const nextMs = firstDueTimeAfter(timing, timeMs);
-      if (nextMs === undefined) return;
-      expect(nextMs).toBeGreaterThan(timeMs);
-      expect(lastDueTimeUpTo(timing, nextMs)).toBe(nextMs);
-      expect(lastDueTimeUpTo(timing, nextMs - 1) ?? 0).toBeLessThanOrEqual(timeMs);
-    }),
-    { numRuns: 200 },
-  );
-});
+test.each(TIMINGS)(
+  "the last due time up to the next one is the next one: $kind",
+  async (timing) => {
+    const time = fc.integer({ min: SOME_MS - 10_000_000, max: SOME_MS + 2_000_000_000 });
+    await fc.assert(
+      fc.property(time, (timeMs) => {
+        const nextMs = firstDueTimeAfter(timing, timeMs);
+        if (nextMs === undefined) return;
+        expect(nextMs).toBeGreaterThan(timeMs);
+        expect(lastDueTimeUpTo(timing, nextMs)).toBe(nextMs);
+        expect(lastDueTimeUpTo(timing, nextMs - 1) ?? 0).toBeLessThanOrEqual(timeMs);
+      }),
+      { numRuns: 200 },
+    );
+  },
+);
 
 test("an expression with a year at the end, stored by an earlier build, means what it says", () => {
   const dueOf = (expression: string) =>

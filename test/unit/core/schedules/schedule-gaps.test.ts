@@ -1,5 +1,5 @@
 // A schedule under a clock that jumps, with a leader that rewinds it whenever its gaps allow that.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   gapsAfterRewind,
@@ -50,14 +50,14 @@ test("after two jumps ahead, a schedule calls each skipped time once, when it co
   expect(calls).toEqual([1, 2, 6, 7, 12, 13, 4, 5, 8, 9, 10, 11, 14, 15]);
 });
 
-test("no sequence of jumps calls a time twice, stops the schedule, or piles up gaps", () => {
+test("no sequence of jumps calls a time twice, stops the schedule, or piles up gaps", async () => {
   const runs = fc.array(fc.tuple(fc.nat(200), fc.integer({ min: 1, max: 8 })), { maxLength: 40 });
   const change = fc.record({
     catchUp: fc.constantFrom("none", "last", "all"),
     catchUpWindowMs: fc.constant(3 * MINUTE_MS),
     endMs: fc.constantFrom(undefined, START_MS + 150 * MINUTE_MS),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(runs, change, (runs, change) => {
       const { calls, gaps } = callsDuring([...runs, [300, 3]], change);
 

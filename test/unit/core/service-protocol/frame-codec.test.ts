@@ -1,5 +1,5 @@
 /** Any cutting of a byte stream gives the frames that were encoded. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { encodeSplitFrame } from "#core/service-protocol/frame-codec";
 import { encodeFrame, encodeFrames, type Frame, FrameDecoder } from "#core/service-protocol/index";
@@ -30,12 +30,12 @@ function cut(bytes: Uint8Array, lengths: readonly number[]): Uint8Array[] {
   return chunks;
 }
 
-test("frames survive any chunking", () => {
+test("frames survive any chunking", async () => {
   const message = fc.record({
     type: fc.integer({ min: 0, max: 0xffff }),
     body: fc.uint8Array({ maxLength: 300 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(message, { maxLength: 8 }),
       fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 }),

@@ -1,6 +1,6 @@
 // Messages of deployments with bytes changed, cut or repeated, in whatever pieces they arrive.
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { WireFormatError } from "#base/byte-reader";
 import {
@@ -69,8 +69,8 @@ const SAMPLES: readonly (readonly [string, Uint8Array, (body: Uint8Array) => unk
 ];
 
 describe("a mangled message", () => {
-  test.each(SAMPLES)("that is a %s is read or refused by type", (_name, sample, read) => {
-    fc.assert(
+  test.each(SAMPLES)("that is a %s is read or refused by type", async (_name, sample, read) => {
+    await fc.assert(
       fc.property(mangled([sample]), (body) => {
         readOrRefused(body, [WireFormatError], read);
       }),
@@ -78,10 +78,10 @@ describe("a mangled message", () => {
     );
   });
 
-  test("is the same one however the stream was cut", () => {
+  test("is the same one however the stream was cut", async () => {
     const bodies = SAMPLES.map(([, body]) => encodeFrame(COMMAND_TYPES.output, body));
     const stream = Buffer.concat(bodies);
-    fc.assert(
+    await fc.assert(
       fc.property(mangled([stream]), fc.array(fc.nat(9_999), { maxLength: 20 }), (bytes, cuts) => {
         expect(framesOf(chunksOf(bytes, cuts))).toEqual(framesOf([bytes]));
       }),
@@ -104,7 +104,7 @@ function framesOf(chunks: readonly Uint8Array[]): unknown[] {
   return frames;
 }
 
-test("a mangled manifest is read or refused with a reason", () => {
+test("a mangled manifest is read or refused with a reason", async () => {
   const manifest = {
     protocolMode: "BIDI_STREAM",
     minProtocolVersion: 5,
@@ -121,7 +121,7 @@ test("a mangled manifest is read or refused with a reason", () => {
   const sample = new TextEncoder().encode(JSON.stringify(manifest));
   const type = "application/vnd.restate.endpointmanifest.v3+json";
   expect(parseManifest(type, sample).ok).toBe(true);
-  fc.assert(
+  await fc.assert(
     fc.property(mangled([sample]), (body) => {
       readOrRefused(body, [], (bytes) => parseManifest(type, bytes));
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decode } from "#base/wire-codec";
 import { changeRowCodec } from "#core/records/change-codec";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { CommandOf } from "#core/state-machine/index";
 import { CRAMPED, effectsOf, repliesOf, TestPartition } from "#fixtures/partition";

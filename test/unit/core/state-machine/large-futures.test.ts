@@ -1,6 +1,6 @@
 // Who waits for much is told of one result after the other. Looking at one must not mean looking at
 // all, and must not change what comes out: replicas of earlier builds look at all.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Combinator, Future } from "#core/model/index";
 import type { NotificationKey, NotificationOutcome } from "#core/state-machine/index";
@@ -82,7 +82,7 @@ class CountedNotifications extends Map<NotificationKey, NotificationOutcome> {
 }
 
 describe("a future that is looked at for each notification", () => {
-  test("is resolved when the whole of it is, also if a record is taken back", () => {
+  test("is resolved when the whole of it is, also if a record is taken back", async () => {
     let resolvedCount = 0;
     const property = fc.property(futures(4), notes, fc.nat(), (nested, arriving, repeated) => {
       // Enough to be large, and never done: all of what is nested is looked at again and again.
@@ -109,7 +109,7 @@ describe("a future that is looked at for each notification", () => {
         }
       }
     });
-    fc.assert(property, { numRuns: 1_000 });
+    await fc.assert(property, { numRuns: 1_000 });
     expect(resolvedCount).toBeGreaterThan(0);
   });
 

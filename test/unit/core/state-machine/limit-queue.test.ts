@@ -1,6 +1,6 @@
 // Who starts next among those that wait for limits: always the first who can, found without
 // looking at those who cannot.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { limitPaths } from "#core/state-machine/flow-control/slots-and-rules";
 import type { LimitWaiter } from "#core/state-machine/index";
@@ -48,7 +48,7 @@ function firstOf(waiting: readonly Waiting[], full: ReadonlySet<string>, scope?:
 }
 
 describe("the next to start", () => {
-  test("is the first who has capacity on all levels, whatever happened before", () => {
+  test("is the first who has capacity on all levels, whatever happened before", async () => {
     const property = fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const queue = new LimitQueue();
       const full = new Set<string>();
@@ -82,7 +82,7 @@ describe("the next to start", () => {
         expect(queue.first(hasCapacity, scope)).toBe(firstOf(waiting, full, scope));
       }
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 
   test("is found without looking at everyone who is blocked", () => {

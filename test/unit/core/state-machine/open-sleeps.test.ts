@@ -1,5 +1,5 @@
 // The timers of sleeps end with their invocation, and a sweep visits those of earlier versions.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { mergePartitionMetadata } from "#backup/resize/merge-metadata";
 import type { InvocationId } from "#core/model/index";
@@ -78,7 +78,7 @@ async function journalOf(partition: TestPartition, of: InvocationId = id) {
 /** Delivers what the partition sends itself, and returns the timers left after each record. */
 async function deliverAll(partition: TestPartition, effects: readonly Effect[]): Promise<number[]> {
   const left = [(await timersOf(partition)).length];
-  for (let items = effectsOf(effects, "enqueue-outbox"); items.length > 0; ) {
+  for (let items = effectsOf(effects, "enqueue-outbox"); items.length > 0;) {
     const next = await partition.apply({ kind: "deliver", producer: PARTITION_ID, items });
     left.push((await timersOf(partition)).length);
     items = effectsOf(next, "enqueue-outbox");

@@ -1,5 +1,5 @@
 // Whatever is done to a schedule, in any order: each due time is called for once, or told of.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   DUE_TIME_HEADER,

@@ -42,7 +42,7 @@ test.each([
   const check = checkSdk();
 
   await expect(check).rejects.toThrow(problem);
-  await expect(check).rejects.toThrow("Install version 1.17.2");
+  await expect(check).rejects.toThrow("Install version 1.18.4");
 });
 
 test.each(["sys_write_output_failure", "notify_error"])(

@@ -1,5 +1,5 @@
 // Texts that people write, with characters changed, cut or repeated: read or refused by type.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseDuration } from "#base/duration";
 import { DurationError } from "#base/duration-error";
@@ -45,9 +45,9 @@ test.each<[string, readonly string[], readonly ErrorType[], (text: string) => un
   ["invocation id", ["inv_1gCoI0dQmVKp1nDbzhVsSaCr52SPcCmNIR"], [], parseInvocationId],
   ["awakeable id", ["sign_1BW9iK3bzQVcBtUgVmqYh7wJJeSXDmQw9AAAAEQ"], [], parseAwakeableId],
   ["configuration", [CONFIGURATION], [ConfigurationError], readConfiguration],
-])("a mangled %s is read or refused by type", (_name, samples, refusals, read) => {
+])("a mangled %s is read or refused by type", async (_name, samples, refusals, read) => {
   const sources = samples.map((text) => encoder.encode(text));
-  fc.assert(
+  await fc.assert(
     fc.property(mangled(sources), (bytes) => {
       readOrRefused(bytes, refusals, (source) => read(decoder.decode(source)));
     }),

@@ -1,5 +1,5 @@
 /** Random schedules compared with a plain list; the platform's timers are counted. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Deadline, Deadlines, NOT_SCHEDULED } from "#runtime/invoker/deadlines";
 
@@ -33,13 +33,13 @@ function item(fire: () => void): Deadline {
   return { dueMs: 0, heapIndex: NOT_SCHEDULED, fire };
 }
 
-test("what fires, and when, is what a plain list would fire", () => {
+test("what fires, and when, is what a plain list would fire", async () => {
   const step = fc.record({
     index: fc.nat(9),
     delayMs: fc.integer({ min: 0, max: 50 }),
     kind: fc.constantFrom("schedule", "cancel", "pass"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const time = new FakeTime();
       const deadlines = new Deadlines(time.clock, time.scheduler);

@@ -2,7 +2,7 @@
  * Deployments that send anything at all: random types and flags, mutated bodies, random chunking.
  * Whatever arrives, an attempt has at most one outcome, it comes last, and nothing throws.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { COMMAND_TYPES, NOTIFICATION_TYPES } from "#core/model/index";
 import { restate } from "#fixtures/restate-protocol";
@@ -60,8 +60,8 @@ const anyMessage = fc.oneof(
     .map(([type, body, flags]) => message(type, body, flags)),
 );
 
-test.each([5, 6, 7])("version %i: one outcome, last, and nothing throws", (version) => {
-  fc.assert(
+test.each([5, 6, 7])("version %i: one outcome, last, and nothing throws", async (version) => {
+  await fc.assert(
     fc.property(
       fc.array(anyMessage, { maxLength: 12 }),
       fc.constantFrom(SERVICE, OBJECT, WORKFLOW),
@@ -89,8 +89,8 @@ test.each([5, 6, 7])("version %i: one outcome, last, and nothing throws", (versi
   );
 });
 
-test("random bytes are a violation, not a crash", () => {
-  fc.assert(
+test("random bytes are a violation, not a crash", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       const node = new FakeNode();
       node.invoke();

@@ -1,5 +1,5 @@
 // Whatever holders and waiters do, no work waits for a resource that is free.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MemoryBudget, type MemoryWaiter } from "#runtime/invoker/execution/memory-budget";
 import { type BudgetShare, SharedBudget } from "#runtime/invoker/execution/shared-budget";
@@ -21,7 +21,7 @@ function takeOne<T>(list: T[], which: number): T | undefined {
   return list.splice(which % Math.max(list.length, 1), 1)[0];
 }
 
-test("no call waits while a slot is free", () => {
+test("no call waits while a slot is free", async () => {
   const property = fc.property(steps, (all) => {
     const quota = new SlotQuota(2);
     const calls: SlotWaiter[] = [];
@@ -42,10 +42,10 @@ test("no call waits while a slot is free", () => {
     }
   });
 
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("the first large message that waits does not fit", () => {
+test("the first large message that waits does not fit", async () => {
   const property = fc.property(steps, (all) => {
     const budget = new MemoryBudget(60, 10);
     const messages: (MemoryWaiter & { size: number; isGranted: boolean })[] = [];
@@ -66,10 +66,10 @@ test("the first large message that waits does not fit", () => {
     }
   });
 
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("the first replay that waits for a deployment does not fit", () => {
+test("the first replay that waits for a deployment does not fit", async () => {
   const property = fc.property(steps, (all) => {
     const budget = new SharedBudget(10, 1);
     const replays: { readonly share: BudgetShare; readonly size: number }[] = [];
@@ -91,7 +91,7 @@ test("the first replay that waits for a deployment does not fit", () => {
     }
   });
 
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
 test("each queue shows a wake-up that was lost, also beside a waiter that cannot start", () => {

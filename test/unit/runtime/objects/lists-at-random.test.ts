@@ -1,6 +1,6 @@
 // Method: random objects in two partitions with the real store. The model filters and sorts plain
 // values, and shares no code with the index.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ListedObject } from "#core/api-types/object-lists";
 import { splitServiceInstanceKey } from "#core/model/index";

@@ -2,7 +2,7 @@
 // and wherever it was interrupted. The same records are applied to a roomy partition, to one whose
 // caches hold nothing, and to one that crashes on the way; all must end up the same to the byte.
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { KeyRange, KeyValueRow, ScanOptions } from "#engine";
@@ -195,7 +195,7 @@ describe("a partition", { timeout: TIMEOUT_MS }, () => {
     const property = fc.asyncProperty(
       actionsArbitrary,
       fc.integer({ min: 1, max: 9 }),
-      fc.infiniteStream(fc.nat({ max: 6 })),
+      fc.iterator(fc.nat({ max: 6 }), { minLength: Number.POSITIVE_INFINITY }),
       async (actions, flushEvery, delays) => {
         const roomy = await live(actions);
         const cramped = await TestPartition.open(CRAMPED, new SlowEngine(delays));

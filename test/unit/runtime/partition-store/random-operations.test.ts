@@ -1,7 +1,7 @@
 // Random records against a store with little room, and against maps that hold the same in plain
 // sight. Rows leave memory, writes and reads take their time, records miss rows and are undone,
 // others ask meanwhile, and the process crashes.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { COMMAND_TYPES, type InvocationId, type JournalEntry } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
@@ -447,7 +447,7 @@ describe("a store with little room", { timeout: TIMEOUT_MS }, () => {
     const property = fc.asyncProperty(
       stepsArbitrary,
       fc.constantFrom(1, 1_000, 10_000),
-      fc.infiniteStream(fc.nat({ max: 30 })),
+      fc.iterator(fc.nat({ max: 30 }), { minLength: Number.POSITIVE_INFINITY }),
       fc.constantFrom(5, 2 ** 20),
       async (steps, room, delays, journalPieceBytes) => {
         const rooms = { invocations: 1, instances: 1, groups: room, journals: room, entries: room };

@@ -1,5 +1,5 @@
 // Method: the model is a sorted list. Entries come at any time, also while a page is read.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ExpiryQueueEntry } from "#core/state-machine/objects/catalogue";
 import { ExpiryQueueCache } from "#runtime/partition/leadership/expiry-window";

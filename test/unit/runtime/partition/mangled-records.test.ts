@@ -1,6 +1,6 @@
 // Records, rows and what nodes send each other, with bytes changed, cut or repeated. The samples
 // are those of a recorded partition, in which everything happens that can be in a log.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { WireFormatError } from "#base/byte-reader";
 import { type Codec, decode, encode } from "#base/wire-codec";
@@ -26,8 +26,8 @@ const deliveries = records
   .map((command) => encode(outboxDeliveryCodec, { partitionId: 1, command }));
 
 describe("a mangled message", () => {
-  test("of the log is refused, or means the same once it is written again", () => {
-    fc.assert(
+  test("of the log is refused, or means the same once it is written again", async () => {
+    await fc.assert(
       fc.property(mangled(records), (bytes) => {
         const record = readOrRefused(bytes, REFUSALS, decodeRecord);
         if (record !== undefined) expect(decodeRecord(encodeRecord(record))).toEqual(record);
@@ -40,14 +40,17 @@ describe("a mangled message", () => {
     ["status row", statusCodec as Codec<unknown>, rows(TABLES.invocation)],
     ["journal row", journalChunkCodec as Codec<unknown>, rows(TABLES.journal)],
     ["delivery", outboxDeliveryCodec as Codec<unknown>, deliveries],
-  ])("that is a %s is refused, or means the same once it is written again", (_, codec, samples) => {
-    expect(samples.length).toBeGreaterThan(0);
-    fc.assert(
-      fc.property(mangled(samples), (bytes) => {
-        const value = readOrRefused(bytes, REFUSALS, (source) => decode(codec, source));
-        if (value !== undefined) expect(decode(codec, encode(codec, value))).toEqual(value);
-      }),
-      RUNS,
-    );
-  });
+  ])(
+    "that is a %s is refused, or means the same once it is written again",
+    async (_, codec, samples) => {
+      expect(samples.length).toBeGreaterThan(0);
+      await fc.assert(
+        fc.property(mangled(samples), (bytes) => {
+          const value = readOrRefused(bytes, REFUSALS, (source) => decode(codec, source));
+          if (value !== undefined) expect(decode(codec, encode(codec, value))).toEqual(value);
+        }),
+        RUNS,
+      );
+    },
+  );
 });

@@ -1,12 +1,12 @@
 import { createHmac, randomBytes } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { KeyTree } from "#security/encryption/key-tree";
 
 const leaf = fc.uint8Array({ minLength: 8, maxLength: 8 });
 const nameOf = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 
-test("a forgotten leaf has no secret, and all others keep theirs", () => {
+test("a forgotten leaf has no secret, and all others keep theirs", async () => {
   const root = randomBytes(32);
   const property = fc.property(fc.array(leaf, { maxLength: 6 }), fc.array(leaf), (lost, kept) => {
     const whole = KeyTree.plant(root);
@@ -19,7 +19,7 @@ test("a forgotten leaf has no secret, and all others keep theirs", () => {
       expect(stored.secretOf(each)).toEqual(whole.secretOf(each));
     }
   });
-  fc.assert(property, { numRuns: 10 });
+  await fc.assert(property, { numRuns: 10 });
 });
 
 test("nothing that is stored after a leaf was forgotten gives its secret", () => {
@@ -45,7 +45,7 @@ function derive(root: Buffer, path: string): Buffer {
   return [...path].reduce(below, root);
 }
 
-test("the tree holds exactly the siblings along the erased paths, also for neighbours and edges", () => {
+test("the tree holds exactly the siblings along the erased paths, also for neighbours and edges", async () => {
   const root = randomBytes(32);
   const edges = [0n, 1n, 2n, 3n, 2n ** 63n - 1n, 2n ** 63n, 2n ** 64n - 2n, 2n ** 64n - 1n];
   const number = fc.oneof(fc.constantFrom(...edges), fc.bigInt(0n, 2n ** 64n - 1n));
@@ -68,5 +68,5 @@ test("the tree holds exactly the siblings along the erased paths, also for neigh
       expect(tree.secretOf(bytesOf(each))).toEqual(secret);
     }
   });
-  fc.assert(property, { numRuns: 5, examples: [[edges]] });
+  await fc.assert(property, { numRuns: 5, examples: [[edges]] });
 });

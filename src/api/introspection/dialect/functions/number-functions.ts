@@ -1,7 +1,7 @@
 import type { SqlFunctionSpec } from "./function-row.ts";
 
 /** One-argument math functions that have the same name in DuckDB. */
-const SAME = "asinh atan cos cosh cot degrees exp radians sin sinh sqrt tan tanh".split(" ");
+const SAME = "asinh atan cos cosh cot degrees exp radians sin sinh tan tanh".split(" ");
 
 /**
  * Returns the SQL for a logarithm that is -inf for 0 and NaN for negative numbers, as in Restate.
@@ -42,6 +42,11 @@ export const NUMBER_FUNCTIONS: readonly SqlFunctionSpec[] = [
   ["log(float, float)", "Float64", "(log10($2) / log10($1))"],
   ["log10(float)", "float", logarithm("log10")],
   ["log2(float)", "float", logarithm("log2")],
+  [
+    "sqrt(float)",
+    "float",
+    "CASE WHEN $1 < 0 THEN error('cannot take square root of a negative number') ELSE sqrt($1) END",
+  ],
   ["nanvl(float, float)", "float", "CASE WHEN isnan($1) THEN $2 ELSE $1 END"],
   ["pi()", "Float64", "pi()"],
   ["power(float, float)", "Float64", "power($1, $2)"],

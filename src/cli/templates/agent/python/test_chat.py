@@ -3,7 +3,6 @@
 import asyncio
 from datetime import timedelta
 from queue import Queue
-from typing import TypeVar
 
 import httpx2
 import pytest
@@ -15,7 +14,6 @@ from chat import TITLE, ask, chat, model, stop
 from events import Approval, Decision, End, Event, Start, Text
 
 KEY = "first"
-T = TypeVar("T")
 
 
 @pytest.fixture
@@ -26,7 +24,7 @@ def acme(stet_server: Server, monkeypatch: pytest.MonkeyPatch) -> Client:
     return stet_server.tenant("acme")
 
 
-def until(tenant: Client, kind: type[T], count: int = 1) -> tuple[T, str]:
+def until[T](tenant: Client, kind: type[T], count: int = 1) -> tuple[T, str]:
     """Waits for an event of this kind, and returns it with the text of the latest turn."""
     for events in tenant.follow(KEY, Event):
         found = [event for event in events if isinstance(event, kind)]

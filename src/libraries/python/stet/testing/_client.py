@@ -8,7 +8,7 @@ import json
 import time
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, TypeVarTuple, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, TypeVarTuple, overload
 from urllib.parse import quote, urlencode
 
 from httpx2 import Response
@@ -22,7 +22,7 @@ from ._requests import TIMEOUT_SECONDS, request
 from ._waiting import await_result
 
 if TYPE_CHECKING:
-    from typing_extensions import TypeForm
+    from typing import TypeForm
 
     from .._definitions import VirtualObject, Workflow
 
@@ -34,7 +34,7 @@ _POLL_SECONDS = 0.02
 
 
 @dataclass(frozen=True)
-class Call(Generic[T]):
+class Call[T]:
     """An invocation that a test has started."""
 
     id: str

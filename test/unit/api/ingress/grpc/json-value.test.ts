@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { jsonToProtobufValue, protobufValueToJson } from "#api/ingress/grpc/json-value";
 import { WireFormatError } from "#base/byte-reader";
@@ -13,8 +13,8 @@ describe("a value", () => {
     expect(Buffer.from(encode(null)).toString("hex")).toBe("0800");
   });
 
-  test("is the same JSON after a way there and back", () => {
-    fc.assert(
+  test("is the same JSON after a way there and back", async () => {
+    await fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 8 }), (value) => {
         expect(JSON.parse(protobufValueToJson(encode(value)))).toEqual(
           JSON.parse(JSON.stringify(value)),

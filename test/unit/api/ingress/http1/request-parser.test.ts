@@ -1,6 +1,6 @@
 // Method: byte streams are pushed in random pieces. Compared are the events, which must not depend
 // on how the stream was cut. Garbage must end in an error or in waiting, in no other exception.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { FramingError } from "#api/ingress/http1/framing-error";
 import type { RequestHead } from "#api/ingress/http1/request-head";
@@ -128,8 +128,8 @@ describe("any cutting of a stream", () => {
       fc.tuple(fc.constant(requests), cutsOf(requests.map(({ text }) => text).join("").length)),
     );
 
-  test("yields the same requests", () => {
-    fc.assert(
+  test("yields the same requests", async () => {
+    await fc.assert(
       fc.property(stream, ([requests, cuts]) => {
         const text = requests.map((it) => it.text).join("");
 
@@ -146,8 +146,8 @@ describe("any cutting of a stream", () => {
     );
   });
 
-  test("yields the same when the parser pauses after every request", () => {
-    fc.assert(
+  test("yields the same when the parser pauses after every request", async () => {
+    await fc.assert(
       fc.property(stream, ([requests, cuts]) => {
         const text = requests.map((it) => it.text).join("");
         const collector = new Collector();
@@ -194,8 +194,8 @@ describe("garbage", () => {
   );
   const garbage = fc.array(fragment, { maxLength: 12 }).map((parts) => parts.join(""));
 
-  test("never makes the parser throw, and its verdict does not depend on the cuts", () => {
-    fc.assert(
+  test("never makes the parser throw, and its verdict does not depend on the cuts", async () => {
+    await fc.assert(
       fc.property(
         garbage.chain((text) => fc.tuple(fc.constant(text), cutsOf(text.length))),
         ([text, cuts]) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeBase62, encodeBase62 } from "#core/model/encoding/base62";
 
@@ -7,7 +7,7 @@ const ALPHABET = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ
 test.for([
   [8, 11],
   [16, 22],
-] as const)("%i bytes are the %i digits that BigInt gives", ([byteCount, width]) => {
+] as const)("%i bytes are the %i digits that BigInt gives", async ([byteCount, width]) => {
   const limit = 256n ** BigInt(byteCount);
   const agrees = (value: bigint) => {
     const digit = (_: unknown, i: number) => ALPHABET[Number((value / 62n ** BigInt(i)) % 62n)];
@@ -21,5 +21,5 @@ test.for([
   };
 
   for (let power = 1n; power <= limit; power *= 2n) [power - 1n, power].forEach(agrees);
-  fc.assert(fc.property(fc.bigInt(0n, 62n ** BigInt(width) - 1n), agrees), { seed: 62 });
+  await fc.assert(fc.property(fc.bigInt(0n, 62n ** BigInt(width) - 1n), agrees), { seed: 62 });
 });

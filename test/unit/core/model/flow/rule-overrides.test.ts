@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   compareRuleSettings,
@@ -12,7 +12,7 @@ import { stub } from "../../../stub.ts";
 const NAMES = ["a", "B", "other"];
 const LEVELS = NAMES.flatMap((a) => NAMES.flatMap((b) => NAMES.map((c) => `${a}/${b}/${c}`)));
 
-test("a new rule overrides exactly the rules from which the state machine takes a level", () => {
+test("a new rule overrides exactly the rules from which the state machine takes a level", async () => {
   const part = fc.constantFrom("*", "a", "B");
   const patterns = fc.array(part, { minLength: 3, maxLength: 3 }).map((parts) => parts.join("/"));
   const all = fc.uniqueArray(patterns, { minLength: 1, maxLength: 10 });
@@ -28,7 +28,7 @@ test("a new rule overrides exactly the rules from which the state machine takes 
     const whole = matchingRule(before, added.replaceAll("*", "other"));
     expect(found[0]?.levels === added ? found[0].rule : undefined).toBe(whole);
   });
-  fc.assert(property, { seed: 77, numRuns: 300 });
+  await fc.assert(property, { seed: 77, numRuns: 300 });
 });
 
 test("rules that are disabled or have no settings are passed over, and tenants are hashed", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type InvocationId,
@@ -19,8 +19,8 @@ test("the bytes of the reference have the text of the reference", () => {
   expect(partitionKeyOf(TEXT as InvocationId)).toBe(0x704c9cd894c415f6n);
 });
 
-test("any 24 bytes survive the way through text", () => {
-  fc.assert(
+test("any 24 bytes survive the way through text", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 24, maxLength: 24 }), (bytes) => {
       const id = invocationIdFromBytes(bytes);
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { countJsonItems, findJsonValue, NOT_JSON } from "#core/model/json/json-scan";
 
@@ -14,7 +14,7 @@ const { json } = fc.letrec<{ json: unknown }>((tie) => ({
   ),
 }));
 
-test("finds in any JSON what a parser finds, however it is laid out", () => {
+test("finds in any JSON what a parser finds, however it is laid out", async () => {
   const path = fc.array(fc.oneof(name, fc.nat(2)), { maxLength: 3 });
   const finds = fc.property(json, path, fc.nat(2), (value, steps, indent) => {
     const text = JSON.stringify(value, undefined, indent);
@@ -29,7 +29,7 @@ test("finds in any JSON what a parser finds, however it is laid out", () => {
     expect(typeof found === "string" ? JSON.parse(found) : found).toEqual(expected ?? undefined);
     expect(countJsonItems(Buffer.from(text))).toBe(Array.isArray(value) ? value.length : undefined);
   });
-  fc.assert(finds, { seed: 1, numRuns: 3_000 });
+  await fc.assert(finds, { seed: 1, numRuns: 3_000 });
 });
 
 test.each([

@@ -1,7 +1,7 @@
 // Method: seeded random lives of calls under changing rules. Half of them begin in format 5,
 // and are upgraded with the first change. Then all are let to end, and a replica
 // with no room in its caches, which crashes on the way, applies the same records.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type AttemptEvent, failureOf } from "#core/model/index";
 import { assertClaims } from "#fixtures/claim-invariants";

@@ -1,6 +1,6 @@
 // Method: random writes, settings, steps of walks and turns on the real store, with caches that
 // hold nothing, so that records are rolled back and applied again. Replicas then replay the log.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import { assertCatalogue } from "#fixtures/catalogue-invariants";

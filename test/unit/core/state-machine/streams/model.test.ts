@@ -1,7 +1,7 @@
 // Method: clients, handlers and runs of steps do anything to a stream, while its store flushes,
 // misses and crashes. Readers that follow it have to agree with a simple model, and a replica that
 // flushes at other times with the same rows.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseOffset, type StreamOffset } from "#core/model/index";
 import type { StreamReadMode } from "#core/state-machine/streams/read-page";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   GrpcPayloadReader,
@@ -12,9 +12,9 @@ function read(chunks: readonly Uint8Array[]): { readonly bytes: Buffer; readonly
   return { bytes: Buffer.concat(parts), rest: !reader.isComplete };
 }
 
-test("bytes come out as they went in, however they are cut on the way", () => {
+test("bytes come out as they went in, however they are cut on the way", async () => {
   const cuts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ minLength: 1, maxLength: 300 })),
       cuts,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { CacheBudget, GenerationalCache } from "#runtime/partition-store/cache/generational-cache";
 
@@ -12,7 +12,7 @@ const step = fc.record({
 });
 
 describe("a cache in two generations", () => {
-  test("holds what was set or nothing, and no more than two generations", () => {
+  test("holds what was set or nothing, and no more than two generations", async () => {
     const property = fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const cache = new GenerationalCache<{ weight: number }>(
         new CacheBudget(WEIGHT_MAX),
@@ -37,7 +37,7 @@ describe("a cache in two generations", () => {
       const total = held.reduce((sum, { weight }) => sum + weight, 0);
       expect(total).toBeLessThan(2 * (WEIGHT_MAX + WEIGHT_OF_ONE_MAX));
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 
   test("keeps what is used and drops what is not", () => {

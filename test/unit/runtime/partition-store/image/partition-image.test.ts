@@ -1,5 +1,5 @@
 // Images of partitions: what one replica sends is what the other one has, or nothing at all.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type KeyValueEngine, MemoryEngine, WriteBatch, withCompression } from "#engine";
 import { CRAMPED, PARTITION_ID, TestPartition } from "#fixtures/partition";
