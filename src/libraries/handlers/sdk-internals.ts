@@ -12,7 +12,7 @@ import {
 } from "@restatedev/restate-sdk/fetch";
 
 /** The tests run with this version. `sdk-check.ts` tries any other when a process starts. */
-export const SDK_VERSION = "1.17.2";
+export const SDK_VERSION = "1.18.4";
 
 /** The handles of results in the SDK's core, as a tree of combinators. */
 export type Future = { readonly Single: number } | { readonly [combinator: string]: Future[] };
@@ -26,7 +26,7 @@ export interface SdkPromise {
 }
 
 interface Core {
-  do_progress(future: Future): string | { readonly ExecuteRun: number };
+  do_progress(future: Future): string | { readonly ExecuteRun?: number };
   is_completed(handle: number): boolean;
   notify_error(message: string, stack: string): void;
   propose_run_completion_failure(handle: number, failure: object): void;
@@ -156,15 +156,17 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
         const call = (): unknown => member.apply(core, parameters);
         if (name.startsWith("sys_")) return write(name, call);
         if (!name.startsWith("propose_run_completion")) return call();
-        const [handle, message] = parameters as [number, string];
-        if (name.includes("transient") && !isOnlyAttempt(parameters)) {
-          const giveUp = () =>
-            core.propose_run_completion_failure(handle, { code: 500, message, metadata: [] });
-          const report = (more: string) => member.apply(core, parameters.with(1, message + more));
-          return listener.onRunEnd(handle, { message, report, giveUp });
+        const handle = parameters[0] as number;
+        if (!name.includes("transient")) {
+          listener.onRunEnd(handle);
+          return call();
         }
-        listener.onRunEnd(handle);
-        return call();
+        const { failure, isOnlyAttempt, parametersWith } = readTransient(parameters);
+        const report = (more: string) => member.apply(core, parametersWith(failure.message + more));
+        const giveUp = () => core.propose_run_completion_failure(handle, failure);
+        const retry = isOnlyAttempt ? undefined : { message: failure.message, report, giveUp };
+        listener.onRunEnd(handle, retry);
+        return isOnlyAttempt ? report("") : undefined;
       };
     },
   });
@@ -177,6 +179,8 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
         if (answer === "CancelSignalReceived") return "cancelled";
         if (answer === "WaitExternalProgress") return "waiting";
         if (typeof answer === "string") throw unknownSdkError(`its core answers ${answer}`);
+        if (answer.ExecuteRun === undefined)
+          throw unknownSdkError(`its core answers ${Object.keys(answer)}`);
         runs.add(answer.ExecuteRun);
       }
     },
@@ -240,9 +244,23 @@ export function handlesOf(future: Future): number[] {
   return typeof part === "number" ? [part] : (part ?? []).flatMap(handlesOf);
 }
 
-/** The core makes the failure of such a run terminal. It takes the bound in one of two places. */
-function isOnlyAttempt([, , , , policy, attemptsMax]: unknown[]): boolean {
-  return ((policy as { max_attempts?: number } | undefined)?.max_attempts ?? attemptsMax) === 1;
+/**
+ * Reads the parameters of a run's failure that may be retried. The SDK passes the failure as an
+ * object, and before 1.18 as a message and a stack trace.
+ */
+function readTransient(parameters: unknown[]) {
+  const given = parameters[1] as SdkFailure | string;
+  const isText = typeof given === "string";
+  const failure = recordable(isText ? { code: 500, message: given, metadata: [] } : given);
+  const [policy, attemptsMax] = parameters.slice(isText ? 4 : 3);
+  const bound = (policy as { max_attempts?: number } | undefined)?.max_attempts ?? attemptsMax;
+  return {
+    failure,
+    /** The core makes the failure of such a run terminal. */
+    isOnlyAttempt: bound === 1,
+    parametersWith: (message: string) =>
+      parameters.with(1, isText ? message : { ...given, ...failure, message }),
+  };
 }
 
 function requireMethods(owner: object, paths: readonly (readonly string[])[]): void {
