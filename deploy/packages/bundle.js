@@ -101,6 +101,16 @@ const NO_PINO_CALLER = {
   },
 };
 
+/** Kafka's partitioner has a `require` of its own, which would hide its dependency from esbuild. */
+const KAFKA_REQUIRE = {
+  name: "kafka-require",
+  setup({ onLoad }) {
+    onLoad({ filter: /\/kafka\/dist\/protocol\/murmur2\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, "utf8").replace(/^const require = .*$/m, ""),
+    }));
+  },
+};
+
 /**
  * The server and all commands are one script: V8 keeps what it has compiled of a script, and only
  * what is used is compiled. The query process is another. Libraries and threads are modules.
@@ -115,7 +125,7 @@ async function bundleServer() {
     define: { "import.meta.url": "url", "import.meta.keepCompiled": "keepCompiled" },
     banner: { js: `((${GLOBALS})=>(function(${PARAMETERS}){` },
     footer: { js: `}))(${GLOBALS})` },
-    plugins: [PLATFORM, NO_PINO_CALLER],
+    plugins: [PLATFORM, NO_PINO_CALLER, KAFKA_REQUIRE],
     ...PLACED,
     outdir: folder,
   };
@@ -140,6 +150,7 @@ async function bundleServer() {
     entryNames: "[name]",
     chunkNames: "stet-[name]-[hash]",
     banner: { js: REQUIRE },
+    plugins: [KAFKA_REQUIRE],
     ...PLACED,
     outdir: folder,
   });

@@ -2,7 +2,8 @@
  * Parses a Fetch response and leaves its batches compressed. The library would decompress all of
  * them immediately.
  */
-import { createAPI, type fetchV17, type Reader } from "@platformatic/kafka";
+import { createAPI, type Reader } from "@platformatic/kafka";
+import type { fetchV17 } from "@platformatic/kafka/apis";
 
 const FETCH_KEY = 1;
 /** The first version of the Fetch request that has each feature. */

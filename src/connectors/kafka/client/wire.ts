@@ -3,6 +3,7 @@
  */
 import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
+import * as apis from "@platformatic/kafka/apis";
 import type { Clock, Scheduler } from "#base/clock";
 import { createFetchCodec, type FetchResponse } from "./fetch-response.ts";
 
@@ -13,17 +14,17 @@ export type BrokerAddress = kafka.Broker;
  * codec from which its TypeScript types come.
  */
 const REQUESTS = {
-  Metadata: [4, 12, kafka.metadataV12],
-  Produce: [3, 11, kafka.produceV11],
-  Fetch: [4, 17, kafka.fetchV17],
-  ListOffsets: [2, 9, kafka.listOffsetsV9],
-  FindCoordinator: [1, 6, kafka.findCoordinatorV6],
-  JoinGroup: [2, 9, kafka.joinGroupV9],
-  SyncGroup: [1, 5, kafka.syncGroupV5],
-  Heartbeat: [1, 4, kafka.heartbeatV4],
-  LeaveGroup: [1, 5, kafka.leaveGroupV5],
-  OffsetCommit: [3, 9, kafka.offsetCommitV9],
-  OffsetFetch: [3, 9, kafka.offsetFetchV9],
+  Metadata: [4, 12, apis.metadataV12],
+  Produce: [3, 11, apis.produceV11],
+  Fetch: [4, 17, apis.fetchV17],
+  ListOffsets: [2, 9, apis.listOffsetsV9],
+  FindCoordinator: [1, 6, apis.findCoordinatorV6],
+  JoinGroup: [2, 9, apis.joinGroupV9],
+  SyncGroup: [1, 5, apis.syncGroupV5],
+  Heartbeat: [1, 4, apis.heartbeatV4],
+  LeaveGroup: [1, 5, apis.leaveGroupV5],
+  OffsetCommit: [3, 9, apis.offsetCommitV9],
+  OffsetFetch: [3, 9, apis.offsetFetchV9],
 } as const;
 
 export type BrokerRequestName = keyof typeof REQUESTS;
@@ -34,7 +35,7 @@ export type BrokerRequest<Name extends BrokerRequestName> = Parameters<
 export type BrokerResponse<Name extends BrokerRequestName> = Name extends "Fetch"
   ? FetchResponse
   : ReturnType<Codec<Name>["parseResponse"]>;
-type Versions = kafka.apiVersionsV3.ApiVersionsResponse["apiKeys"];
+type Versions = apis.apiVersionsV3.ApiVersionsResponse["apiKeys"];
 type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise<unknown> };
 
 /**
@@ -98,7 +99,7 @@ export class SocketBrokerTransport implements BrokerTransport {
     request: BrokerRequest<Name>,
   ) {
     const { connection, version } = await this.#connect(address, name);
-    const codecs = kafka as unknown as Record<string, Codec<"Fetch">>;
+    const codecs = apis as unknown as Record<string, Codec<"Fetch">>;
     const codec = codecs[`${name.charAt(0).toLowerCase()}${name.slice(1)}V${version}`];
     const api =
       codec && name === "Fetch" ? createFetchCodec(version, codec.createRequest) : codec?.api;
@@ -135,7 +136,7 @@ export class SocketBrokerTransport implements BrokerTransport {
     const connection = await pool.get(address);
     const versions =
       this.#versions.get(connection) ??
-      (await kafka.apiVersionsV3.api.async(connection, "stet", "1")).apiKeys;
+      (await apis.apiVersionsV3.api.async(connection, "stet", "1")).apiKeys;
     this.#versions.set(connection, versions);
     const [lowest, highest] = REQUESTS[name];
     const { minVersion = 0, maxVersion = -1 } = versions.find((each) => each.name === name) ?? {};
