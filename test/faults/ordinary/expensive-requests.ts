@@ -45,7 +45,7 @@ function statements({ longJournal, largeJournal }: MuchData): Record<string, str
     "huge texts of rows": "SELECT max(length(repeat(id, 100000))) FROM sys_invocation",
     "a huge list": "SELECT range(value * 5000000) AS list FROM range(1, 2)",
     "a huge answer": "SELECT repeat('xxxxxxxxxx', 10000000) AS text",
-    "one long function": "SELECT levenshtein(repeat('a', 900000), repeat('b', 900000))",
+    "one long function": "SELECT regexp_replace(repeat('a', 900000), 'a*b|a', 'c', 'g')",
     "a pattern": `SELECT count(*) FROM sys_invocation
       WHERE completion_failure ILIKE '${"%e".repeat(12)}%o_x%'`,
     "a cross join": "SELECT max(a.id || b.id) FROM sys_invocation a, sys_invocation b",

@@ -12,8 +12,8 @@ import { queryPids, signalProcess } from "#fixtures/machine-nodes";
 import { NodeProcess } from "#fixtures/node-process";
 import { queryCpuMs } from "../../bench/process-usage.ts";
 
-/** The engine cannot interrupt it, and it would take an hour. */
-const ONE_LONG_FUNCTION = "SELECT levenshtein(repeat('a', 900000), repeat('b', 900000))";
+/** The engine cannot interrupt it, and its time grows with the square of the length. */
+const ONE_LONG_FUNCTION = "SELECT regexp_replace(repeat('a', 900000), 'a*b|a', 'c', 'g')";
 const NUMBERS = [1, 2, 3, 4, 5, 6];
 const SECRET = "secret-of-the-node";
 

@@ -18,17 +18,12 @@ export const PAYLOAD_TABLE = `${SQL_INDEX_DATABASE}.payload`;
 /** The table of obsolete payload keys, whose rows are deleted before the next checkpoint. */
 const DROPPED = `${SQL_INDEX_DATABASE}.dropped`;
 
-/**
- * The column type for payload text. It names FSST compression, which DuckDB would also choose, but
- * only after trying all others.
- */
-const TEXT = "VARCHAR USING COMPRESSION fsst";
 const COLUMNS = [
   { name: "payload_key", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "batch", form: "uint64", sqlType: "UBIGINT", words: [] },
   { name: "block", form: "uint32", sqlType: "UINTEGER", words: [] },
-  { name: "input", form: "text", sqlType: TEXT, words: [] },
-  { name: "result", form: "text", sqlType: TEXT, words: [] },
+  { name: "input", form: "text", sqlType: "VARCHAR", words: [] },
+  { name: "result", form: "text", sqlType: "VARCHAR", words: [] },
 ] as const;
 export const PAYLOAD_COLUMNS = COLUMNS.map(({ name, sqlType }) => `${name} ${sqlType}`).join(", ");
 /** The most characters that are buffered in memory before they are flushed to the table. */
