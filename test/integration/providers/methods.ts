@@ -63,7 +63,6 @@ const GOOGLE: Row[] = [
   ["voices.create", {}, { maxRetries: 0 }],
   ["models.generateContent models.generateContentStream", contents],
   ["models.embedContent models.countTokens", contents],
-  ["models.generateVideos", { model, source: { prompt } }],
   ["chat.sendMessage chat.sendMessageStream", { message: prompt }],
   ["caches.create", { model, config: { contents: prompt } }],
   ["batches.create", { model, src: [{ contents: prompt }] }],
@@ -74,6 +73,7 @@ const image = { imageBytes: "YQ==" };
 const VERTEX: Row[] = [
   ["models.generateContent models.computeTokens", contents],
   ["models.generateImages models.editImage", { model, prompt, referenceImages: [] }],
+  ["models.generateVideos", { model, source: { prompt } }],
   ["models.upscaleImage", { model, image, upscaleFactor: "x2" }],
   ["models.recontextImage models.segmentImage", { model, source: { prompt, image } }],
 ];

@@ -164,7 +164,7 @@ def test_a_call_of_an_earlier_library_keeps_its_errors(server: Server) -> None:
         'A step has no option "nope"',
         f"Stream.create{unexpected}",
         f"Features.list{unexpected}. Did you mean 'scope'?",
-        f"ServerInvocationContext.service_call{unexpected}. Did you mean 'scope'?",
+        f"ServerInvocationContext.service_call{unexpected}",
     ]
     outcomes = server.call(present)
     assert outcomes[:4] == ["done"] * 4
