@@ -6,7 +6,7 @@ import { expect, test } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
 
 const BUILD = join(import.meta.dirname, "..", "..", "..", ".build");
-const REQUIRE = /(?<![.\w])require\d*\("((?:@[^/"]+\/)?[^/".]+)/g;
+const REQUIRE = /(?<![.#\w])require\d*\("((?:@[^/"]+\/)?[^/".]+)/g;
 /** Their callers work without them. */
 const OPTIONAL = ["@node-rs/crc32", "pg-native", "supports-color"];
 /** Only Kafka's high-level clients and its schema registry load these, and Stet uses neither. */
