@@ -130,7 +130,7 @@ test("commands show the certificate that the variables name, however it was save
 
 test("a client that resumes its session is known again", async () => {
   const own = { cert: read("operator.crt"), key: read("operator.key"), ca: read("ca.crt") };
-  const socket = connect({ host: "localhost", port, ...own });
+  const socket = connect({ host: "localhost", servername: "localhost", port, ...own });
   const [session] = await once(socket, "session");
   socket.destroy();
 
