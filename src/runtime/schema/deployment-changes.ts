@@ -1,5 +1,6 @@
 import { ServerError } from "#core/errors/index";
 import type { DeploymentId, Manifest } from "#core/model/index";
+import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
 import { sameAddressMatcher } from "./deployment-address.ts";
 import { maskUriSecrets, revealUri } from "./deployment-secrets.ts";
 import { carryOverExpirySettings } from "./lasting-settings.ts";
@@ -198,9 +199,11 @@ export function updateDeployment(
 ): Omit<DeploymentChangeResult, "outcome"> {
   const present = requireDeployment(document, update.id);
   const { discovered } = update;
+  // No call uses a version that is newer than ours, so a new SDK may add one.
+  const usable = (max: number): number => Math.min(max, PROTOCOL_VERSION_MAX);
   if (
     discovered.minProtocolVersion !== present.minProtocolVersion ||
-    discovered.maxProtocolVersion !== present.maxProtocolVersion
+    usable(discovered.maxProtocolVersion) !== usable(present.maxProtocolVersion)
   ) {
     throw new ServerError(
       "DEPLOYMENT_UPDATE_INCOMPATIBLE",

@@ -498,6 +498,20 @@ describe("updates", () => {
     });
   });
 
+  test("a version of the protocol that Stet does not speak may come and go", async () => {
+    const registry = await open();
+    const first = registration("http://a/", []);
+    const { deployment } = await registry.registerDeployment(first, false);
+
+    for (const maxProtocolVersion of [8, 7]) {
+      const discovered = { ...first.discovered, maxProtocolVersion };
+      const update = { ...first, id: deployment.id, isOverwriting: false, discovered };
+      expect(await registry.updateDeployment(update, false)).toMatchObject({
+        deployment: { maxProtocolVersion },
+      });
+    }
+  });
+
   test("another range of protocol versions is refused", async () => {
     const registry = await open();
     const { deployment } = await registry.registerDeployment(registration("http://a/", []), false);
