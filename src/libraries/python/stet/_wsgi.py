@@ -50,7 +50,7 @@ def has_gevent() -> bool:
 
 def _runserver_connection(environ: Any) -> Any:
     """`runserver` hides its socket's file in a private part of a `LimitedStream`."""
-    if not environ.get("SERVER_SOFTWARE", "").startswith("WSGIServer/"):
+    if not environ.get("SERVER_SOFTWARE", "").startswith("WSGIServer"):
         return None
     return getattr(getattr(environ["wsgi.input"], "_read", None), "__self__", None)
 
