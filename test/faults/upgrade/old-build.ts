@@ -18,14 +18,13 @@ export interface OldBuild {
 }
 
 /**
- * Builds a revision with the packages that are installed now; its Makefile knows how.
+ * Builds a revision with its own Node and packages, since its RocksDB has to open what ours wrote.
  *
  * @throws UsageError when there is no such revision
  */
 export function buildRevision(revision: string): OldBuild {
   const commit = findCommit(revision);
   mkdirSync(BUILD_FOLDER, { recursive: true });
-  // Inside the repository, where packages are found.
   const sources = mkdtempSync(join(BUILD_FOLDER, `upgrade-${commit}-`));
   const dispose = (): void => rmSync(sources, { recursive: true, force: true });
   try {
@@ -33,14 +32,9 @@ export function buildRevision(revision: string): OldBuild {
       maxBuffer: Number.POSITIVE_INFINITY,
     });
     execFileSync("tar", ["-x", "-C", sources], { input: archive });
-    // Nothing is installed: what the setup would leave behind counts as done.
-    const done = ["-o", "node_modules/.stet-setup"];
-    const esbuild = join(REPOSITORY, "node_modules", ".bin", "esbuild");
-    // The Node of the system may be too old to bundle the server.
-    const tools = [`ESBUILD=${esbuild}`, `NODE=${process.execPath}`];
-    execFileSync("make", ["-s", "-C", sources, ...done, ...tools, ".build/stet.mjs"], {
+    execFileSync("make", ["-s", "-C", sources, "setup"], {
       // A make around this one would hand its own flags and targets down.
-      env: { PATH: process.env["PATH"] ?? "" },
+      env: { ...process.env, MAKEFLAGS: undefined, MAKELEVEL: undefined, ARGS: undefined },
       stdio: ["ignore", "ignore", "inherit"],
     });
   } catch (error) {
