@@ -22,7 +22,7 @@ import {
   ProviderError,
   ProviderFailure,
 } from "./provider-errors.ts";
-import { isPause, isTerminal } from "./sdk-internals.ts";
+import { isPause, isTerminal, retryByPolicy } from "./sdk-internals.ts";
 
 /** This many of a provider's refusals use up no attempt, as in Stet's own retries. */
 const FREE_REFUSALS_MAX = 20;
@@ -139,7 +139,7 @@ function errorForStet(runner: Runner, error: ProviderFailure): Error {
   if ((delayMs ?? 0) > boundMs) return recordOf(error, message);
   const earlier = Math.max(countOf(runner.context, "stet-attempt") - 1, 0);
   // A requested delay never counts against the policy, which has to pause a call in the end.
-  if (delayMs === undefined && earlier >= FREE_REFUSALS_MAX) return new RetryableError(message);
+  if (delayMs === undefined && earlier >= FREE_REFUSALS_MAX) return retryByPolicy(message);
   const retryAfter = Math.min(refusalDelayMs(delayMs, earlier), boundMs);
   return new RetryableError(message, { retryAfter });
 }

@@ -58,7 +58,7 @@ const COMMON_OPTIONS = `description, metadata, options, ${JOB_OPTIONS}`;
 const SDK_OPTIONS =
   "retryPolicy, ingressPrivate, idempotencyRetention, journalRetention, workflowRetention, " +
   "inactivityTimeout, abortTimeout, enableLazyState, asTerminalError, serde, hooks, " +
-  "explicitCancellation, onJournalMismatchErrors";
+  "explicitCancellation, onJournalMismatchErrors, state";
 const SDK_HANDLER_OPTIONS = `${SDK_OPTIONS}, accept, input, output, setOutputContentTypeIfEmpty`;
 const POLICY_OPTIONS =
   "maxAttempts, onMaxAttempts, initialInterval, maxInterval, exponentiationFactor";

@@ -7,6 +7,7 @@ import {
   type JournalValueCodec,
   RestateError,
   RestatePromise,
+  RetryableError,
   type Serde,
   TerminalError,
 } from "@restatedev/restate-sdk/fetch";
@@ -71,6 +72,8 @@ const ONE_WAY = /^sys_(set_state|clear_|send|complete_(awakeable|signal)|cancel)
 /** These methods of the core take a terminal error as their last parameter. */
 const FINAL_FAILURES = new Set(["sys_write_output_failure", "propose_run_completion_failure"]);
 const CODE_MAX = 65_535;
+/** This key of an error's metadata marks it for `readTransient`, which removes it. */
+const BY_POLICY = "stet.by-policy";
 
 /** Something that a handler does with its context. A mere await has no member. */
 export interface Use {
@@ -161,8 +164,7 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
           listener.onRunEnd(handle);
           return call();
         }
-        const { failure, isOnlyAttempt, parametersWith } = readTransient(parameters);
-        const report = (more: string) => member.apply(core, parametersWith(failure.message + more));
+        const { failure, isOnlyAttempt, report } = readTransient(core, name, parameters);
         const giveUp = () => core.propose_run_completion_failure(handle, failure);
         const retry = isOnlyAttempt ? undefined : { message: failure.message, report, giveUp };
         listener.onRunEnd(handle, retry);
@@ -244,22 +246,39 @@ export function handlesOf(future: Future): number[] {
   return typeof part === "number" ? [part] : (part ?? []).flatMap(handlesOf);
 }
 
+/** Returns an error that leaves the delay to the handler's policy, whatever the step's options. */
+export function retryByPolicy(message: string): RetryableError {
+  return new RetryableError(message, { metadata: { [BY_POLICY]: "" } });
+}
+
 /**
  * Reads the parameters of a run's failure that may be retried. The SDK passes the failure as an
  * object, and before 1.18 as a message and a stack trace.
  */
-function readTransient(parameters: unknown[]) {
+function readTransient(core: Core, name: string, parameters: unknown[]) {
   const given = parameters[1] as SdkFailure | string;
   const isText = typeof given === "string";
-  const failure = recordable(isText ? { code: 500, message: given, metadata: [] } : given);
-  const [policy, attemptsMax] = parameters.slice(isText ? 4 : 3);
-  const bound = (policy as { max_attempts?: number } | undefined)?.max_attempts ?? attemptsMax;
+  const whole = recordable(isText ? { code: 500, message: given, metadata: [] } : given);
+  const failure = { ...whole, metadata: whole.metadata.filter(({ key }) => key !== BY_POLICY) };
+  const [duration, policy, attemptsMax] = parameters.slice(isText ? 3 : 2);
+  const bounds = policy as { max_attempts?: number; max_duration?: number } | undefined;
+  const propose = (method: string, all: unknown[]) => Reflect.get(core, method).apply(core, all);
   return {
     failure,
     /** The core makes the failure of such a run terminal. */
-    isOnlyAttempt: bound === 1,
-    parametersWith: (message: string) =>
-      parameters.with(1, isText ? message : { ...given, ...failure, message }),
+    isOnlyAttempt: (bounds?.max_attempts ?? attemptsMax) === 1,
+    report(more: string): void {
+      const message = failure.message + more;
+      const sent = isText ? message : { ...given, ...failure, message };
+      if (failure.metadata.length === whole.metadata.length) {
+        propose(name, parameters.with(1, sent));
+        return;
+      }
+      // From 1.18, the SDK would request the step's own delay.
+      const maxMs = bounds?.max_duration === undefined ? undefined : BigInt(bounds.max_duration);
+      const all = [parameters[0], sent, duration, undefined, undefined, maxMs];
+      propose("propose_run_completion_failure_transient_with_delay_override", all);
+    },
   };
 }
 

@@ -3,10 +3,10 @@ import { requestInMemory } from "./memory-request.ts";
 import type { RequestHandler } from "./worker-transport.ts";
 
 /**
- * `light-streams.ts` and `sdk-cores.ts` fit this version: check both before you change it.
+ * `light-streams.ts` and `sdk-cores.ts` fit these versions: check both before you add one.
  * `stet/serve` runs with whichever SDK a project has.
  */
-const KNOWN_SDK = "restate-sdk-typescript/1.18.4";
+const KNOWN_VERSIONS = ["1.17.2", "1.18.4"];
 
 /** Returns undefined if our server works here. */
 export async function findFallbackReason(
@@ -17,5 +17,7 @@ export async function findFallbackReason(
   if ("bun" in versions || "deno" in versions) return "this runtime is not Node.js";
   // The SDK does not export its version, but names it in each response.
   const headers = await requestInMemory(handler, { url: "/health", headers: {}, body: [] });
-  return headers?.["x-restate-server"] === KNOWN_SDK ? undefined : `the SDK is not ${KNOWN_SDK}`;
+  const sdk = headers?.["x-restate-server"];
+  const isKnown = KNOWN_VERSIONS.some((version) => sdk === `restate-sdk-typescript/${version}`);
+  return isKnown ? undefined : `the SDK is not ${KNOWN_VERSIONS.join(" or ")}`;
 }

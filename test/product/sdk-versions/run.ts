@@ -18,7 +18,11 @@ SDKs' private parts run.
 Exit code: 0 when all pass, 1 otherwise, 2 on wrong usage.
 `;
 const SDK = "@restatedev/restate-sdk";
-const SHORT_TESTS = ["unit/libraries/handlers/sdk-check", "integration/testing/same-name"];
+const SHORT_TESTS = [
+  "unit/libraries/handlers/sdk-check",
+  "unit/libraries/handlers/busy-provider",
+  "integration/testing/same-name",
+];
 const MAIN_TESTS = ["library", "parallel-work", "parallel-waits", "streams", "fan-out"];
 const PYTHON_TESTS = [
   "test_sdk",

@@ -43,7 +43,6 @@ const EXEMPT: Readonly<Record<string, readonly string[]>> = {
   "it refuses nothing, though it stands near a refusal": [
     "src/cli/admin/scopes/erase-scope.ts REFUSALS_MAX",
     "src/cli/import/journals.ts HELD_BYTES_MAX",
-    "src/libraries/handlers/retries.ts FREE_REFUSALS_MAX",
     "src/runtime/partition/leadership/attempt-input.ts MESSAGE_LENGTH_MAX",
     "src/runtime/replay-check/replay-calls.ts ALWAYS_ACCEPTED_BYTES_MAX",
     "src/runtime/submit/enter-record.ts MESSAGE_CHARACTERS_MAX",
