@@ -38,8 +38,7 @@ const fromGit = async (): Promise<string> => `git+file://${ROOT}`;
 export const CELLS: readonly Cell[] = [
   {
     name: "global",
-    // npm only warns of an old Node, and the server brings its own.
-    tools: ["node18", "npm10"],
+    tools: ["node26", "npm11"],
     from: packForNpm,
     commands: 'npm install --global --prefix "$PWD/global" "$STET" && stet new shop',
     ...TYPESCRIPT,
@@ -103,7 +102,8 @@ export const CELLS: readonly Cell[] = [
   },
   {
     name: "git",
-    tools: ["node26", "npm11"],
+    // Later versions of npm warn of any script that builds a package from git.
+    tools: ["node26", "npm10"],
     from: fromGit,
     commands: `npm install "$STET" ${SDK} && ${WRITE}`,
     develop: "npx stet dev -- node app.mjs",
