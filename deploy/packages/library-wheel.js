@@ -43,7 +43,7 @@ function printMetadata(project, read) {
     requirements.map((requirement) => `${requirement}; extra == "${extra}"`),
   );
   const headers = printHeaders({
-    "Metadata-Version": "2.4",
+    "Metadata-Version": "2.5",
     Name: name,
     Version: version,
     Summary: description,
@@ -51,6 +51,7 @@ function printMetadata(project, read) {
     "Requires-Python": python,
     "Requires-Dist": [...dependencies, ...optional],
     "Provides-Extra": Object.keys(extras),
+    "Import-Name": "stet",
     "Description-Content-Type": readme && "text/markdown",
   });
   return readme === undefined ? headers : `${headers}\n${read(readme)}`;

@@ -31,6 +31,7 @@ interface Core {
   is_completed(handle: number): boolean;
   notify_error(message: string, stack: string): void;
   propose_run_completion_failure(handle: number, failure: object): void;
+  propose_run_completion_failure_transient_with_delay_override(...parameters: unknown[]): void;
 }
 
 interface Executor {
@@ -180,9 +181,8 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
         if (answer === "AnyCompleted") return "completed";
         if (answer === "CancelSignalReceived") return "cancelled";
         if (answer === "WaitExternalProgress") return "waiting";
-        if (typeof answer === "string") throw unknownSdkError(`its core answers ${answer}`);
-        if (answer.ExecuteRun === undefined)
-          throw unknownSdkError(`its core answers ${Object.keys(answer)}`);
+        if (typeof answer === "string" || answer.ExecuteRun === undefined)
+          throw unknownSdkError(`its core answers ${answer}`);
         runs.add(answer.ExecuteRun);
       }
     },
@@ -262,24 +262,18 @@ function readTransient(core: Core, name: string, parameters: unknown[]) {
   const failure = { ...whole, metadata: whole.metadata.filter(({ key }) => key !== BY_POLICY) };
   const [duration, policy, attemptsMax] = parameters.slice(isText ? 3 : 2);
   const bounds = policy as { max_attempts?: number; max_duration?: number } | undefined;
-  const propose = (method: string, all: unknown[]) => Reflect.get(core, method).apply(core, all);
-  return {
-    failure,
-    /** The core makes the failure of such a run terminal. */
-    isOnlyAttempt: (bounds?.max_attempts ?? attemptsMax) === 1,
-    report(more: string): void {
-      const message = failure.message + more;
-      const sent = isText ? message : { ...given, ...failure, message };
-      if (failure.metadata.length === whole.metadata.length) {
-        propose(name, parameters.with(1, sent));
-        return;
-      }
-      // From 1.18, the SDK would request the step's own delay.
-      const maxMs = bounds?.max_duration === undefined ? undefined : BigInt(bounds.max_duration);
-      const all = [parameters[0], sent, duration, undefined, undefined, maxMs];
-      propose("propose_run_completion_failure_transient_with_delay_override", all);
-    },
+  const report = (more: string) => {
+    const message = failure.message + more;
+    const sent = isText ? message : { ...given, ...failure, message };
+    if (failure.metadata.length === whole.metadata.length)
+      return Reflect.get(core, name).apply(core, parameters.with(1, sent));
+    // From 1.18, the SDK would request the step's own delay.
+    const maxMs = bounds?.max_duration === undefined ? undefined : BigInt(bounds.max_duration);
+    const all = [parameters[0], sent, duration, undefined, undefined, maxMs];
+    return core.propose_run_completion_failure_transient_with_delay_override(...all);
   };
+  // The core makes the failure of a run's only attempt terminal.
+  return { failure, report, isOnlyAttempt: (bounds?.max_attempts ?? attemptsMax) === 1 };
 }
 
 function requireMethods(owner: object, paths: readonly (readonly string[])[]): void {
