@@ -69,7 +69,7 @@ export const TASKS: readonly Task[] = [
         async byCommand(stet) {
           await stet(["causes", "list"], /300.*Refunds.*ECONNREFUSED/);
           const words = ["invocations", "resume", "failing", "error:ECONNREFUSED", "--yes"];
-          await stet(words, /300 +failing +Refunds\/pay +call bank: .*\nResumed 300/);
+          await stet(words, /^ID +TARGET\n(?:inv_\w+ +Refunds\/pay\n){300}Resumed 300/);
         },
         check: () => night.until("unfinished service:Refunds", 0),
       };
