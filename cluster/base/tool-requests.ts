@@ -49,7 +49,7 @@ const TABLE: Readonly<Record<ToolRpcServiceName, ToolRequestSpec>> = {
   "nodes.list": NAME_ONLY,
   "nodes.steps": NAME_ONLY,
   "nodes.remove": records(["nodeId"]),
-  "nodes.setWorkerState": records(["nodeId", "workerState"], "force"),
+  "nodes.setWorkerState": records(["nodeId", "workerState"], "force", "otherNodeIds"),
   "nodes.setStorageState": records(["nodeId", "storageState"], "force"),
   "partitions.list": NAME_ONLY,
   "partitions.placement": records(["partitionId"], "nodes", "isFrozen"),

@@ -111,9 +111,8 @@ export class OperatorServices {
       "nodes.list": () => this.#listNodes(),
       "nodes.remove": (request) => this.#removeNode(request),
       "nodes.setWorkerState": (request) => {
-        return this.#setState(request, {
-          workerState: wordOf(request, "workerState", WORKER_STATES),
-        });
+        const workerState = wordOf(request, "workerState", WORKER_STATES);
+        return this.#setState(request, { workerState }, otherNodeIdsOf(request));
       },
       "nodes.setStorageState": (request) => {
         return this.#setState(request, {
@@ -277,15 +276,22 @@ export class OperatorServices {
     );
   }
 
+  /**
+   * @param otherNodeIds these change in the same write, or none does. Between two writes, the
+   *   controller would move replicas from one node of a drain to the next.
+   */
   async #setState(
     request: OperatorRequestBody,
     change: Partial<Pick<NodeRecord, "workerState" | "storageState">>,
+    otherNodeIds: readonly number[] = [],
   ): Promise<ChangedNodeReply> {
     const nodeId = readWholeNumber(request, "nodeId");
     const { replication } = await this.#table();
     await this.#editNodes((document) => {
-      const record = nodeIn(document, nodeId);
-      const next = withNode(document, { ...record, ...change });
+      const next = [nodeId, ...otherNodeIds].reduce(
+        (edited, id) => withNode(edited, { ...nodeIn(edited, id), ...change }),
+        document,
+      );
       const before = document.nodes.filter(mayHoldReplicas);
       const hosts = oneNodePerMachine(next.nodes.filter(mayHoldReplicas));
       const zones = hosts.map(({ location }) => location);
@@ -413,6 +419,11 @@ function textOf(request: OperatorRequestBody, name: string): string {
   const value = request[name];
   if (typeof value === "string" && value !== "") return value;
   throw new ClusterError("INVALID_REQUEST", `"${name}" is a text`);
+}
+
+function otherNodeIdsOf({ otherNodeIds = [] }: OperatorRequestBody): readonly number[] {
+  if (Array.isArray(otherNodeIds) && otherNodeIds.every(Number.isInteger)) return otherNodeIds;
+  throw new ClusterError("INVALID_REQUEST", '"otherNodeIds" is a list of whole numbers');
 }
 
 function wordOf<T extends string>(

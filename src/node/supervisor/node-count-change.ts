@@ -87,11 +87,10 @@ export class NodeCountChange {
   }
 
   async #setStates(indexes: readonly number[], workerState: WorkerState): Promise<void> {
-    for (const node of await this.#list(indexes)) {
-      if (node.workerState === workerState) continue;
-      const { nodeId } = node;
-      await this.#options.first().ask("nodes.setWorkerState", { nodeId, workerState });
-    }
+    const changing = (await this.#list(indexes)).filter((node) => node.workerState !== workerState);
+    const [nodeId, ...otherNodeIds] = changing.map((node) => node.nodeId);
+    if (nodeId === undefined) return;
+    await this.#options.first().ask("nodes.setWorkerState", { nodeId, workerState, otherNodeIds });
   }
 
   async #untilEmpty(indexes: readonly number[]): Promise<void> {

@@ -17,7 +17,11 @@ interface Order {
   readonly kind: "stop" | "question";
   readonly id: number;
   readonly service: string;
-  readonly request: { readonly nodeId: number; readonly workerState: string };
+  readonly request: {
+    readonly nodeId: number;
+    readonly otherNodeIds?: readonly number[];
+    readonly workerState: string;
+  };
 }
 
 interface Member {
@@ -59,9 +63,11 @@ class FakeNode extends EventEmitter {
   }
 
   #answer({ id, service, request }: Order): object {
-    const member = members.find(({ nodeId }) => nodeId === request.nodeId);
-    if (service === "nodes.setWorkerState" && member) member.workerState = request.workerState;
-    if (service === "nodes.remove") members = members.filter((each) => each !== member);
+    const nodeIds = [request.nodeId, ...(request.otherNodeIds ?? [])];
+    const named = members.filter(({ nodeId }) => nodeIds.includes(nodeId));
+    if (service === "nodes.setWorkerState")
+      for (const member of named) member.workerState = request.workerState;
+    if (service === "nodes.remove") members = members.filter((each) => !named.includes(each));
     onAsked(service, request.workerState);
     const nodes = members.map((each) => ({ ...each }));
     return { kind: "answer", id, reply: service === "nodes.list" ? { nodes } : {} };

@@ -192,7 +192,14 @@ async function changeState(
   const force = run.options.force === true;
   const service =
     state.workerState === undefined ? "nodes.setStorageState" : "nodes.setWorkerState";
-  for (const { nodeId } of nodes) await run.cluster.call(service, { nodeId, ...state, force });
+  const otherNodeIds = nodes.slice(1).map(({ nodeId }) => nodeId);
+  const isJoint = state.workerState !== undefined && otherNodeIds.length > 0;
+  // The first request changes all worker states at once. The others are for the audit log, and for
+  // a node before 0.7.0, which ignores `otherNodeIds`.
+  for (const [index, { nodeId }] of nodes.entries()) {
+    const others = isJoint && index === 0 && { otherNodeIds };
+    await run.cluster.call(service, { nodeId, ...state, force, ...others });
+  }
   return nodes;
 }
 

@@ -17,11 +17,14 @@ let folder: string;
 let members: Member[];
 /** What the first node knows of them: as much as there was when it last read. */
 let known: Member[];
+/** Each request for a worker state, as its nodes and the state. */
+let changes: string[];
 
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "node-change-"));
   members = [];
   known = [];
+  changes = [];
 });
 
 afterEach(() => rmSync(folder, { recursive: true }));
@@ -38,7 +41,10 @@ function store(name: string): void {
   writeFileSync(join(folder, name, "data"), name);
 }
 
-async function ask(service: string, request: Partial<Member> = {}): Promise<unknown> {
+async function ask(
+  service: string,
+  { otherNodeIds = [], ...request }: Partial<Member> & { otherNodeIds?: number[] } = {},
+): Promise<unknown> {
   const member = members.find(({ nodeId }) => nodeId === request.nodeId);
   switch (service) {
     case "metadata.get":
@@ -48,8 +54,11 @@ async function ask(service: string, request: Partial<Member> = {}): Promise<unkn
       return { nodes: known };
     case "nodes.setWorkerState":
       if (member === undefined) throw new Error("There is no such node");
-      member.workerState = request.workerState ?? "";
-      if (member.workerState === "draining") setTimeout(() => (member.replicas = 0), 10);
+      changes.push(`${[member.nodeId, ...otherNodeIds]} ${request.workerState}`);
+      for (const each of [member, ...members.filter((it) => otherNodeIds.includes(it.nodeId))]) {
+        each.workerState = request.workerState ?? "";
+        if (each.workerState === "draining") setTimeout(() => (each.replicas = 0), 10);
+      }
       return {};
     case "nodes.remove":
       expect(member?.replicas).toBe(0);
@@ -83,6 +92,16 @@ test.each(["box", undefined])(
     expect(readdirSync(folder)).toEqual([]);
   },
 );
+
+test("one request drains all nodes that go, so that none gets the replicas of another", async () => {
+  add(3, "box");
+  Object.assign(add(3, "box"), { nodeName: "box.3" });
+
+  await change().retire([2, 3]);
+
+  expect(changes).toEqual(["2,3 draining", "2 disabled", "3 disabled"]);
+  expect(members).toEqual([]);
+});
 
 test.each(["other", undefined])(
   "a node elsewhere keeps its place, whatever its name, on machine %s",

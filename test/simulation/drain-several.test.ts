@@ -1,0 +1,46 @@
+// Method: whole nodes under virtual time, two on each of three machines.
+import { expect, test } from "vitest";
+import { AccountCluster } from "./nodes/account-cluster.ts";
+
+async function start() {
+  const trial = await AccountCluster.start(3, { threads: 2, partitionCount: 6 });
+  await trial.world.runFor(5_000);
+  const drain = ([nodeId, ...otherNodeIds]: readonly unknown[]) =>
+    trial.operate("nodes.setWorkerState", { nodeId, otherNodeIds, workerState: "draining" });
+  const states = async () => {
+    const { nodes } = (await trial.operate("nodes.list")) as { nodes: { workerState: string }[] };
+    return new Set(nodes.map(({ workerState }) => workerState));
+  };
+  return { trial, drain, states, nodeIds: trial.servers.map(({ nodeId }) => nodeId) };
+}
+
+test("a drain of a machine's nodes gives none of them a replica of another", async () => {
+  const { trial, drain, nodeIds } = await start();
+  const drained = trial.servers.slice(4);
+  const replicas = () =>
+    drained.flatMap(({ name, host }) => host?.partitionIds.map((id) => `${name} ${id}`) ?? []);
+  const seen = new Set(replicas());
+  expect(seen.size).toBe(6);
+
+  await drain(nodeIds.slice(4));
+  const isEmpty = () => {
+    for (const replica of replicas()) seen.add(replica);
+    return replicas().length === 0;
+  };
+  await trial.world.runUntil(isEmpty, 60_000, "the drain's end");
+
+  expect(seen.size).toBe(6);
+  await trial.callAll(trial.servers[0]);
+});
+
+test.for([
+  ["REPLICATION_UNSATISFIABLE", (nodeIds: number[]) => nodeIds.slice(2)],
+  ["NODE_UNKNOWN", (nodeIds: number[]) => [nodeIds[5], 99]],
+  ["INVALID_REQUEST", (nodeIds: number[]) => [nodeIds[5], "N2"]],
+] as const)("a drain that is refused with %s drains no node", async ([code, choose]) => {
+  const { drain, states, nodeIds } = await start();
+
+  await expect(drain(choose(nodeIds))).rejects.toMatchObject({ code });
+
+  expect(await states()).toEqual(new Set(["active"]));
+});
