@@ -5,6 +5,7 @@ import base64
 import contextvars
 import functools
 import inspect
+from annotationlib import Format
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
@@ -189,7 +190,7 @@ def failure_handler(
 ) -> AsyncHandler:
     """Returns the handler that takes what `Job` sends, and calls the option `on_failure`."""
     try:
-        inspect.signature(function).bind("context", "input", "failure")
+        inspect.signature(function, annotation_format=Format.STRING).bind("ctx", "input", "failure")
     except TypeError:
         problem = "on_failure must be a function of a context, the input and the failure"
         raise TypeError(f"{owner}: {problem}") from None

@@ -2,9 +2,11 @@
 
 import functools
 import inspect
+from annotationlib import Format
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Any, Generic, TypeVar
+from types import SimpleNamespace
+from typing import Any, Generic, TypeVar, get_type_hints
 
 import restate
 from restate import TerminalError
@@ -141,6 +143,20 @@ def _changed_type(value: object) -> type:
 
 
 def _result_type_of(function: Callable[..., object]) -> object:
+    try:
+        return _evaluate_signature(function)
+    except NameError:
+        # The type of a parameter may be imported only under `TYPE_CHECKING`.
+        hint = inspect.signature(function, annotation_format=Format.FORWARDREF).return_annotation
+    while isinstance(function, functools.partial):
+        function = function.func
+    names = inspect.unwrap(function if inspect.isroutine(function) else type(function).__call__)
+    result = SimpleNamespace(__annotations__={"return": hint})
+    return get_type_hints(result, getattr(names, "__globals__", {}), include_extras=True)["return"]
+
+
+def _evaluate_signature(function: Callable[..., object]) -> object:
+    """Returns the return annotation, but evaluates those of the parameters too."""
     if isinstance(function, type):
         return function
     # A signature is slow to build. Only attributes such as `__wrapped__` make it say more.

@@ -4,10 +4,14 @@ import contextlib
 import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import stet
 from restate.serde import BytesSerde
+
+if TYPE_CHECKING:
+    # Users import the types of annotations like this, so the library must not evaluate them.
+    from stet import Failure
 
 
 @dataclass
@@ -42,7 +46,7 @@ def session(info: stet.StepInfo) -> Iterator[None]:
     scene.commit()
 
 
-def mark(ctx: stet.Context, given: object, failure: stet.Failure) -> object:
+def mark(ctx: stet.Context, given: object, failure: Failure) -> object:
     scene.failures.append((given, failure))
     return object()
 
