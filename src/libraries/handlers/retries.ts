@@ -68,6 +68,8 @@ export function runnerOf(runner: Runner): RunStep {
     const { maxRetryAttempts } = retries;
     const policy = maxRetryAttempts === undefined ? undefined : policyOf(runner, maxRetryAttempts);
     const options = { ...(policy === undefined ? retries : { maxRetryAttempts: 1 }), serde };
+    // The SDK cannot encode an infinite time, and would report that instead of the step's error.
+    if (options.maxRetryDuration === Infinity) delete options.maxRetryDuration;
     for (let before: Progress | undefined; ;) {
       // Only a run that the journal has already can be one that was lost.
       const lost = job?.rounds.loop.isReplaying ? countOf(context, "stet-lost-attempts") : 0;
@@ -85,7 +87,7 @@ export function runnerOf(runner: Runner): RunStep {
         const refusal = limitErrorOfRecord(context, failure);
         const error = refusal ?? errorOfRecord(failure);
         // No final report precedes a limit's refusal, a timeout, or an end that the SDK decides.
-        const isEndedBySdk = policy === undefined && retries.maxRetryDuration !== undefined;
+        const isEndedBySdk = options.maxRetryDuration !== undefined;
         if (!refusal && !isEndedBySdk && !(failure instanceof TimeoutError))
           job?.reported.add(error);
         // The option that has led to this record may be gone by now.

@@ -29,10 +29,12 @@ async function delayAfter(attempt: number, options: object) {
   return type.toObject(type.decode(rest.subarray(8, 8 + rest.readUInt32BE(4))))["nextRetryDelay"];
 }
 
-test.each([{}, { initialRetryInterval: 100 }, { maxRetryDuration: { days: 1 } }])(
-  "after twenty refusals, a step with %j follows the handler's policy",
-  async (options) => {
-    expect(await delayAfter(20, options)).toBeGreaterThan(0);
-    expect(await delayAfter(21, options)).toBeUndefined();
-  },
-);
+test.each([
+  {},
+  { initialRetryInterval: 100 },
+  { maxRetryDuration: { days: 1 } },
+  { maxRetryDuration: Infinity },
+])("after twenty refusals, a step with %j follows the handler's policy", async (options) => {
+  expect(await delayAfter(20, options)).toBeGreaterThan(0);
+  expect(await delayAfter(21, options)).toBeUndefined();
+});
