@@ -13,7 +13,7 @@ export const systemScheduler: Scheduler = withLongDelays({
 /**
  * A scheduler whose timers do not keep the process alive. Use it for work that may be left undone.
  */
-export const backgroundScheduler: Scheduler = withLongDelays({
+export const backgroundScheduler: Scheduler = /* @__PURE__ */ withLongDelays({
   after(delayMs, run) {
     const timer = setTimeout(run, delayMs).unref();
     return { cancel: () => clearTimeout(timer) };

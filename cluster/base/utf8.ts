@@ -1,4 +1,4 @@
-const encoder = new TextEncoder();
+const encoder = /* @__PURE__ */ new TextEncoder();
 
 /** Bytes of a string as UTF-8. Lone surrogates count as U+FFFD. */
 export function utf8Length(text: string): number {

@@ -1,5 +1,6 @@
 /** The caller's side of a fan-out. `fan-out-parts.ts` does the work. */
 import { type Context, type ServiceDefinition, TerminalError } from "@restatedev/restate-sdk/fetch";
+import { utf8Length } from "#base/utf8";
 import type { StreamEnd } from "#libraries/client/stream-types";
 import { streamCall } from "#libraries/client/streamed-step";
 import { callPart } from "./fan-out-parts.ts";
@@ -99,7 +100,6 @@ function encodeItems(items: readonly unknown[]): string[] {
     const remedy = "Put several into one item";
     throw refusal(`can have ${ITEMS_MAX} items, not ${items.length}. ${remedy}`, 413);
   }
-  const encoder = new TextEncoder();
   let bytes = 0;
   return items.map((item, index) => {
     let text: string;
@@ -108,7 +108,7 @@ function encodeItems(items: readonly unknown[]): string[] {
     } catch (error) {
       throw refusal(`cannot write item ${index} as JSON: ${(error as Error).message}`);
     }
-    bytes += encoder.encode(text).length;
+    bytes += utf8Length(text);
     if (bytes <= ITEMS_BYTES_MAX) return text;
     throw refusal("can have 8 MiB of items. Store them, and pass their ids", 413);
   });

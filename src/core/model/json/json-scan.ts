@@ -28,7 +28,7 @@ const FAILED = -1;
 const ESCAPED: Readonly<Record<string, string>> = { b: "\b", f: "\f", n: "\n", r: "\r", t: "\t" };
 const ABSENT = /^(?:null|NaN|-?Infinity)$/;
 const WORD = /^(?:true|false|null|NaN|-?Infinity|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
-const decoder = new TextDecoder();
+const decoder = /* @__PURE__ */ new TextDecoder();
 
 /**
  * Returns the JSON text of the value at a path. Returns undefined if the bytes are empty or lack
