@@ -1,29 +1,10 @@
 /** Checks the durations that the SDK gets, for programs that no compiler has checked. */
-import type { Duration } from "@restatedev/restate-sdk/fetch";
-import { UNIT_MS } from "./duration.ts";
+import { isUnreadable, UNITS } from "./duration.ts";
 import { warnOnce } from "./options.ts";
 
-export const UNITS = Object.keys(UNIT_MS) as (keyof Duration)[];
 const NEEDS_DURATION = `needs a duration such as { minutes: 5 }, in ${UNITS.join(", ")}`;
-/** Luxon and Temporal have these as getters, which are no keys of the object. */
-const LARGER_UNITS = ["years", "quarters", "months", "weeks"];
-const LIKE_UNIT = /^(year|month|week|day|hour|hr|min(ute)?|sec(ond)?|milli(second)?|[dhms])s?$/i;
 const KEY_RETENTION = /^(idempotency|workflow)Retention$/;
 const OTHER_DURATION = /(Retention|Timeout|Interval)$/;
-
-/**
- * The SDK takes a text or an unknown unit for zero, so the wait would end too early. Beside a known
- * unit, a member that looks like no unit is the caller's own data.
- */
-function isUnreadable(duration: unknown): boolean {
-  if (typeof duration !== "object") return typeof duration === "string" || Number.isNaN(duration);
-  const members: Record<string, unknown> = Object(duration);
-  if (UNITS.some((unit) => Number.isNaN(Number(members[unit] ?? 0)))) return true;
-  const hasUnit = UNITS.some((unit) => unit in members);
-  const unknown = Object.keys(members).filter((name) => !(name in UNIT_MS));
-  const lost = [...LARGER_UNITS, ...unknown.filter((name) => !hasUnit || LIKE_UNIT.test(name))];
-  return lost.some((name) => Number(members[name]));
-}
 
 /** Units without values may mean a wait that is optional, so they get only a warning. */
 export function refuseUnreadable(duration: unknown, owner: string): void {

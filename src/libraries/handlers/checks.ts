@@ -1,7 +1,7 @@
 /** Checks of options at run time, for programs that no compiler has checked. */
 import type { Duration } from "@restatedev/restate-sdk/fetch";
 import { printCompactDuration } from "#base/format-duration";
-import { durationMs, UNIT_MS } from "#libraries/client/duration";
+import { durationMs, UNITS } from "#libraries/client/duration";
 
 export { refuseUnknown } from "#libraries/client/options";
 export { durationMs };
@@ -22,8 +22,7 @@ export function printDuration(duration: Duration | undefined, name: string): str
   if (duration === undefined) return undefined;
   const ms = typeof duration === "number" ? Number.NaN : durationMs(duration);
   if (ms >= 1 && ms <= Number.MAX_SAFE_INTEGER) return printCompactDuration(Math.round(ms));
-  const units = Object.keys(UNIT_MS).join(", ");
-  throw new TypeError(`${name} must be a duration such as { minutes: 5 }, in ${units}`);
+  throw new TypeError(`${name} must be a duration such as { minutes: 5 }, in ${UNITS.join(", ")}`);
 }
 
 export function listOf<T>(value: T | readonly T[] | undefined): readonly T[] {

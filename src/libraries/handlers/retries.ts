@@ -264,7 +264,11 @@ function planRetry(error: unknown, policy: Policy, before: Progress): Progress |
 function delayMsOf(error: unknown, policy: Policy, { failures, refusals }: Progress): number {
   const grownMs = policy.initialRetryInterval * policy.retryIntervalFactor ** (failures + refusals);
   const usualMs = Math.min(grownMs, policy.maxRetryInterval);
-  if (error instanceof RetryableError) return durationMs(error.retryAfter ?? usualMs);
+  if (error instanceof RetryableError) {
+    const askedMs = durationMs(error.retryAfter ?? usualMs);
+    // The step has run, so a refusal of its delay would only run it again.
+    return Number.isNaN(askedMs) ? usualMs : askedMs;
+  }
   if (!(error instanceof ProviderFailure) || error.sorted.kind === "operator") return usualMs;
   const { kind, delayMs } = error.sorted;
   if (kind === "busy") return refusalDelayMs(delayMs, refusals);

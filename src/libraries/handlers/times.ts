@@ -1,7 +1,7 @@
 /** Sleeps and sends with a time. A replay compares no times, so they may read the clock. */
 import { type ClientSendOptions, type Duration, rpc } from "@restatedev/restate-sdk/fetch";
-import { delayOf, isTime, msUntil, UNIT_MS } from "#libraries/client/duration";
-import { refuseUnreadable, UNITS } from "#libraries/client/duration-checks";
+import { delayOf, isTime, msUntil, sumOfUnits } from "#libraries/client/duration";
+import { refuseUnreadable } from "#libraries/client/duration-checks";
 import { refuseUnknown } from "./checks.ts";
 
 /**
@@ -13,8 +13,7 @@ export function sleepDuration(end: Date | Duration | number, mayRefuse = true): 
   if (isTime(end)) return mayRefuse || !Number.isNaN(new Date(end).getTime()) ? msUntil(end) : 0;
   if (mayRefuse) refuseUnreadable(end ?? Number.NaN, "A sleep or timeout");
   if (typeof end === "number") return Math.max(end, 0);
-  const ms = UNITS.reduce((sum, unit) => sum + UNIT_MS[unit] * Number(end?.[unit] ?? 0), 0);
-  return ms < 0 ? 0 : end;
+  return sumOfUnits(end) < 0 ? 0 : end;
 }
 
 /**

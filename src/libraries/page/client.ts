@@ -8,7 +8,7 @@ import type {
 } from "@restatedev/restate-sdk/fetch";
 import { joinPathSegments, urlPath } from "#base/url-path";
 import { type Budget, type BudgetJson, lowestBudget } from "#libraries/client/budget";
-import { delayOf, durationMs } from "#libraries/client/duration";
+import { delayOf, durationMs, UNITS } from "#libraries/client/duration";
 import type { ListPage } from "#libraries/client/object-lists";
 import { warn, warnOfUnknown } from "#libraries/client/options";
 import type { ListOptions, ValuesOf } from "#libraries/handlers/lists";
@@ -242,7 +242,7 @@ function pathOf(tenant: string | undefined, ...segments: string[]): string {
 /** A delay that is computed from a time in the past starts the handler at once. */
 function delayQuery(delay: Duration | undefined): string {
   if (delay === undefined) return "";
-  const hasUnits = Object.values(delay ?? {}).some((count) => typeof count === "number");
+  const hasUnits = UNITS.some((unit) => typeof delay?.[unit] === "number");
   const ms = hasUnits ? Math.ceil(durationMs(delay)) : Number.NaN;
   if (Number.isSafeInteger(ms)) return ms > 0 ? `?delay=${ms}ms` : "";
   throw new TypeError("delay must be a duration such as { minutes: 5 }. For a time, use at");

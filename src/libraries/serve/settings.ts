@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import type { Duration } from "@restatedev/restate-sdk";
-import { durationMs } from "#libraries/client/duration";
+import { durationMs, UNITS } from "#libraries/client/duration";
 import { readIdentityKeys } from "./identity-keys.ts";
 
 export interface WorkerOptions {
@@ -86,6 +86,6 @@ export function listWarnings(settings: WorkerSettings, environment: Environment)
 
 /** Returns NaN for anything that is not a duration. */
 function toMilliseconds(duration: Duration | number): number {
-  const isEmpty = typeof duration !== "number" && Object.keys(duration).length === 0;
+  const isEmpty = typeof duration !== "number" && !UNITS.some((unit) => unit in Object(duration));
   return isEmpty ? Number.NaN : durationMs(duration);
 }

@@ -169,6 +169,30 @@ test("the delay of a RetryableError wins, and its attempts count", async () => {
   expect(seen).toEqual([0, 7, 14]);
 });
 
+test("a step keeps its usual delays if a RetryableError has a date as its delay", async () => {
+  const post = () => {
+    seeSecond();
+    throw new stet.RetryableError("later", { retryAfter: new Date() as never });
+  };
+
+  await play("three", (context) => context.step("post", post));
+
+  expect(seen).toEqual([0, 15, 45]);
+});
+
+test.each<[string, (context: stet.Context, time: never) => Promise<unknown>]>([
+  ["sleep", (context, time) => context.sleep(time)],
+  ["timeout", (context, timeout) => context.step("post", seeSecond, { timeout })],
+  ["forgotten await", (context) => context.sleep(context.step("wait", () => 5) as never)],
+])("a %s without a duration fails the job, and is not over at once", async (_, wait) => {
+  const time = Temporal.Instant.from("2100-01-01T00:00Z") as never;
+
+  const status = await play("three", (context) => wait(context, time).then(seeSecond));
+
+  expect(JSON.stringify(status)).toMatch(/needs a duration|no valid timeout/);
+  expect(seen).toEqual([]);
+});
+
 test("a step's own first delay may exceed the default of the longest", async () => {
   const options = { initialRetryInterval: { hours: 1 } };
 

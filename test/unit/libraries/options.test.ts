@@ -1,6 +1,7 @@
 // Each function that takes options names the known ones when it gets another. Python has the same.
 import type { Context } from "@restatedev/restate-sdk";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { durationMs } from "#libraries/client/duration";
 import { clusterFetch, ingest, streamOf } from "#libraries/client/index";
 import { serveGrpc } from "#libraries/endpoint/index";
 import * as stet from "#libraries/handlers/index";
@@ -183,11 +184,37 @@ test.each([
   { days: Number.NaN },
   Number.NaN,
   inheriting({ weeks: 1, days: 0 }),
-])("a wait of %j is refused", (duration) => {
+  Temporal.Duration.from({ weeks: 1 }),
+  Temporal.Instant.from("2030-01-01T00:00Z"),
+  Temporal.ZonedDateTime.from("2030-01-01T00:00[UTC]"),
+  Temporal.PlainDate.from("2030-01-01"),
+  Promise.resolve({ days: 2 }),
+  () => ({ days: 2 }),
+  5_000n,
+  true,
+])("a wait of %o is refused", (duration) => {
   expect(() => sleepDuration(duration as never)).toThrow("in days, hours");
   expect(() => stet.sendOptions({ delay: duration as never })).toThrow("in days, hours");
   for (const name of ["idempotencyRetention", "workflowRetention"])
     expect(() => service({ options: { [name]: duration } })).toThrow(`in ${name}, needs`);
+});
+
+test("a date is no delay of a send", () => {
+  const delay = new Date("2030-01-01") as never;
+
+  expect(() => stet.sendOptions({ delay })).toThrow("The delay of a send needs a duration");
+});
+
+test.each([
+  [{ minutes: 1, seconds: 30 }, 90_000],
+  [Temporal.Duration.from({ minutes: 1, seconds: 30 }), 90_000],
+  [{}, 0],
+  [{ minutes: 1, secnds: 30 }, Number.NaN],
+  [Temporal.Duration.from({ months: 1 }), Number.NaN],
+  [Temporal.Instant.from("2030-01-01T00:00Z"), Number.NaN],
+  [new Date("2030-01-01"), Number.NaN],
+])("an option's duration of %o has %d ms", (duration, ms) => {
+  expect(durationMs(duration as never)).toBe(ms);
 });
 
 test.each<[string, () => unknown]>([
@@ -213,6 +240,7 @@ test.each([
   { days: 2, orderId: 42 },
   { days: 2, orderId: 42n },
   inheriting({ weeks: 0, days: 2 }),
+  Temporal.Duration.from({ days: 2 }),
 ])("a wait of %o stays", (duration) => {
   expect(sleepDuration(duration)).toBe(duration);
 });
