@@ -1,7 +1,7 @@
 /** Sends the messages of one run of a step to its draft: in order, in batches, and exactly once. */
 import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
-import { systemScheduler } from "#async/timers";
+import { shortScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import { utf8Length } from "#base/utf8";
 import type { IngressUrl } from "./ingress-url.ts";
@@ -146,7 +146,7 @@ export class DraftWriter {
   async #pause(delayMs: number): Promise<void> {
     if (this.#isUrgent) return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = systemScheduler.after(delayMs, resolve);
+    const timer = shortScheduler.after(delayMs, resolve);
     this.#endPause = resolve;
     await promise;
     timer.cancel();
@@ -185,13 +185,13 @@ export class DraftWriter {
       const mayPass = [0, 408, 429].includes(answer.status) || answer.status >= 500;
       if (answer.status !== 429 || !this.#waitsForRoom) failures++;
       if (!mayPass || failures > RETRIES.count || retries === BUSY_RETRIES_MAX) return answer;
-      await sleep(systemScheduler, backoffMs(RETRIES, retries), this.signal);
+      await sleep(shortScheduler, backoffMs(RETRIES, retries), this.signal);
     }
   }
 
   async #post(path: string, body: string, headers = {}): Promise<HttpResult> {
     const late = new AbortController();
-    const timer = systemScheduler.after(REQUEST_MS_MAX, () =>
+    const timer = shortScheduler.after(REQUEST_MS_MAX, () =>
       late.abort(new Error(`no answer in ${REQUEST_MS_MAX / 1_000} s`)),
     );
     try {

@@ -1,5 +1,5 @@
 /** The steps that an attempt is running: their heartbeats, and their end when Stet asks for it. */
-import { systemScheduler } from "#async/timers";
+import { shortScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import { findIngressUrl } from "./ingress-url.ts";
 import type { StepRun, StreamContext } from "./stream-types.ts";
@@ -132,7 +132,7 @@ export class StepControl {
       if (value !== undefined) headers.set(name, value);
     }
     const late = new AbortController();
-    const timer = systemScheduler.after(REQUEST_MS_MAX, () => late.abort(new Error("no answer")));
+    const timer = shortScheduler.after(REQUEST_MS_MAX, () => late.abort(new Error("no answer")));
     try {
       const request = { method: "POST", headers, signal: late.signal };
       const response = await fetch(`${url}/stet.heartbeat`, request);

@@ -2,7 +2,7 @@
 import { AsyncLocalStorage, AsyncResource } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import type { Context } from "@restatedev/restate-sdk/fetch";
-import { systemScheduler } from "#async/timers";
+import { shortScheduler } from "#async/timers";
 import { rest } from "./rest.ts";
 import {
   type Future,
@@ -278,7 +278,7 @@ export class Loop implements SdkListener {
     // The announcements leave the process first, since an action may block it.
     if (due.length > 0) await setImmediate();
     if (!this.#isOver) for (const handle of due) this.#start(handle);
-    const timer = held && systemScheduler.after(held.untilMs - Date.now(), this.#sdk.wake);
+    const timer = held && shortScheduler.after(held.untilMs - Date.now(), this.#sdk.wake);
     await this.#sdk.nextEvent();
     timer?.cancel();
     await rest();

@@ -1,6 +1,6 @@
 /** Calls `onError`, also for an input that the SDK refuses before the handler starts. */
 import { type HooksProvider, type Request, TerminalError } from "@restatedev/restate-sdk/fetch";
-import { systemScheduler } from "#async/timers";
+import { shortScheduler } from "#async/timers";
 import type { JobOptions } from "./job-options.ts";
 
 const REPORT_MS_MAX = 5_000;
@@ -9,7 +9,7 @@ const started = new WeakSet<Request>();
 /** Neither an error of the hook nor its silence changes the job. */
 export async function callHook(hook: () => unknown, { id, target }: Request): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const timer = systemScheduler.after(REPORT_MS_MAX, resolve);
+  const timer = shortScheduler.after(REPORT_MS_MAX, resolve);
   try {
     await Promise.race([hook(), promise]);
   } catch (problem) {

@@ -3,7 +3,7 @@
  * use each private part of `sdk-internals.ts` as the loop does.
  */
 import * as restate from "@restatedev/restate-sdk/fetch";
-import { systemScheduler } from "#async/timers";
+import { shortScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import {
   codecsOf,
@@ -66,7 +66,7 @@ export async function checkSdk(): Promise<void> {
   for (const script of [runSteps, failAttempt]) {
     const probe = new Probe();
     const { promise, resolve, reject } = Promise.withResolvers<string>();
-    const timer = systemScheduler.after(TIMEOUT_MS, () => resolve(""));
+    const timer = shortScheduler.after(TIMEOUT_MS, () => resolve(""));
     const run = async (context: restate.Context) => {
       await script(context, takeOver(context, probe), probe);
     };
