@@ -148,11 +148,18 @@ def _result_type_of(function: Callable[..., object]) -> object:
     except NameError:
         # The type of a parameter may be imported only under `TYPE_CHECKING`.
         hint = inspect.signature(function, annotation_format=Format.FORWARDREF).return_annotation
-    while isinstance(function, functools.partial):
-        function = function.func
-    names = inspect.unwrap(function if inspect.isroutine(function) else type(function).__call__)
     result = SimpleNamespace(__annotations__={"return": hint})
-    return get_type_hints(result, getattr(names, "__globals__", {}), include_extras=True)["return"]
+    return get_type_hints(result, _globals_of(function), include_extras=True)["return"]
+
+
+def _globals_of(function: Any) -> dict[str, Any]:
+    """Returns the names of the module in which a function's annotations were written."""
+    function = inspect.unwrap(function)
+    if isinstance(function, functools.partial):
+        return _globals_of(function.func)
+    if not inspect.isroutine(function):
+        function = inspect.unwrap(type(function).__call__)
+    return getattr(function, "__globals__", {})
 
 
 def _evaluate_signature(function: Callable[..., object]) -> object:
@@ -171,7 +178,9 @@ def _evaluate_signature(function: Callable[..., object]) -> object:
         return inspect.Signature.empty
     if isinstance(hint, str):
         hint = inspect.signature(function, eval_str=True).return_annotation
-    return hint
+    # The partial of a class has the return annotation of its `__init__`.
+    created = function.func if isinstance(function, functools.partial) else None
+    return created if hint is None and isinstance(created, type) else hint
 
 
 def plain_step(action: Action, run: RunStep) -> Operation[Any]:

@@ -49,6 +49,24 @@ def test_a_step_needs_only_the_type_of_its_result(
     assert play(stet_server, script).result() is True
 
 
+def test_a_decorators_class_in_another_module_does_not_name_the_result(stet_server: Server) -> None:
+    module: dict[str, Any] = {"Receipt": str}
+    exec("class Traced:\n def __call__(self, x): return self.__wrapped__(x)", module)
+    traced = functools.update_wrapper(module["Traced"](), quoted)
+
+    async def script(ctx: stet.ObjectContext) -> object:
+        return await ctx.step("charge", traced, 5) == [Receipt(5)]
+
+    assert play(stet_server, script).result() is True
+
+
+def test_the_partial_of_a_class_returns_that_class(stet_server: Server) -> None:
+    async def script(ctx: stet.ObjectContext) -> object:
+        return await ctx.step("create", functools.partial(Receipt, 5)) == Receipt(5)
+
+    assert play(stet_server, script).result() is True
+
+
 def test_a_step_without_a_return_annotation_returns_json(stet_server: Server) -> None:
     def double(amount: Decimal | int):  # type: ignore[no-untyped-def]
         return amount * 2
