@@ -2,7 +2,7 @@
 import { isUnreadable, UNITS } from "./duration.ts";
 import { warnOnce } from "./options.ts";
 
-const NEEDS_DURATION = `needs a duration such as { minutes: 5 }, in ${UNITS.join(", ")}`;
+export const NEEDS_DURATION = `needs a duration such as { minutes: 5 }, in ${UNITS.join(", ")}`;
 const KEY_RETENTION = /^(idempotency|workflow)Retention$/;
 const OTHER_DURATION = /(Retention|Timeout|Interval)$/;
 

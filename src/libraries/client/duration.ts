@@ -30,7 +30,9 @@ export function isUnreadable(duration: unknown): boolean {
   const isPlain = Object.prototype.toString.call(members) === "[object Object]";
   if (hasUnit ? Number.isNaN(sumOfUnits(members)) : !isPlain) return true;
   const unknown = otherKeysOf(members).filter((name) => !hasUnit || LIKE_UNIT.test(name));
-  return [...LARGER_UNITS, ...unknown].some((name) => Number(members[name]));
+  return [...LARGER_UNITS, ...unknown].some((name) =>
+    hasUnit ? Number(members[name]) : members[name],
+  );
 }
 
 function otherKeysOf(duration: object): string[] {

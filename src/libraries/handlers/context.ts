@@ -2,6 +2,7 @@
 import type * as restate from "@restatedev/restate-sdk/fetch";
 import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
+import { refuseUnreadable } from "#libraries/client/duration-checks";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import { RETRY_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
@@ -167,6 +168,10 @@ function createOverrides(context: restate.Context, job: Job) {
   return {
     sleep: (end: number, name?: string) =>
       context.sleep(hasNewestOrder(context) ? end : sleepDuration(end, false), name),
+    genericSend(send: restate.GenericSend<unknown>) {
+      if (hasNewestOrder(context)) refuseUnreadable(send.delay, "The delay of a send");
+      return context.genericSend(send);
+    },
     run(first: string | Action, action?: Action, options?: object) {
       warnOfUnknown(options, "context.run", RUN_OPTIONS);
       const isNamed = typeof first === "string";

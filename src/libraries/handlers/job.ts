@@ -15,6 +15,7 @@ import {
   TerminalError,
   TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
+import { backoffMs } from "#async/backoff";
 import { errorMessage } from "#base/error-message";
 import { withCauses } from "./causes.ts";
 import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
@@ -24,6 +25,7 @@ import { encodeStepResult } from "./results.ts";
 import { Rounds } from "./rounds.ts";
 import { requireKnownSdk } from "./sdk-check.ts";
 import { codecsOf, isPause, isTerminal } from "./sdk-internals.ts";
+import { withValidDelay, withValidTimes } from "./times.ts";
 
 export interface JobSettings extends JobOptions {
   /** The name of the handler that runs `onFailure`. */
@@ -80,7 +82,7 @@ export class Job {
 
   /** Replaces the SDK's `run`. */
   run<T>(name: string, action: () => T | Promise<T>, options?: object): RestatePromise<T> {
-    const own: RunOptions<T> = options ?? {};
+    const own = withValidTimes<RunOptions<T>>(options ?? {});
     const isBounded = (own.maxRetryAttempts ?? own.maxRetryDuration) === undefined;
     const serde = own.serde ?? codecsOf(this.#context).defaultSerde;
     const watch = this.rounds.branches.watch(name, serde === serdes.json);
@@ -97,7 +99,7 @@ export class Job {
       }
     };
     const marks = watch && { serde: watch.around(serdes.json as Serde<T>) };
-    const promise = this.#context.run<T>(name, once, { ...options, ...marks });
+    const promise = this.#context.run<T>(name, once, { ...own, ...marks });
     // If the SDK counts the attempts, no report has been final yet.
     if (this.settings.onError === undefined || !isBounded) return promise;
     return promise.map((value, failure) => {
@@ -141,11 +143,10 @@ export class Job {
     const isFinal = this.#isFinal(error, isBounded);
     await this.report(error, { step, attempt, isFinal });
     if (isTerminal(this.#context, error)) return error;
-    withCauses(error);
+    withCauses(withValidDelay(error));
     if (settings.retry === undefined || !isBounded || isPause(error)) return error;
-    const { firstMs, maxMs } = intervalsOf(settings.retry);
     const asked = error instanceof RetryableError ? error.retryAfter : undefined;
-    const retryAfter = asked ?? Math.min(firstMs * 2 ** (attempt - 1), maxMs);
+    const retryAfter = asked ?? backoffMs(intervalsOf(settings.retry), attempt - 1);
     const text = errorMessage(error);
     const thrown = isFinal ? new TerminalError(text) : new RetryableError(text, { retryAfter });
     return Object.assign(thrown, { stack: Object(error).stack });

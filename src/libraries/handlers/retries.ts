@@ -23,6 +23,7 @@ import {
   ProviderFailure,
 } from "./provider-errors.ts";
 import { isPause, isTerminal, retryByPolicy } from "./sdk-internals.ts";
+import { withValidDelay, withValidTimes } from "./times.ts";
 
 /** This many of a provider's refusals use up no attempt, as in Stet's own retries. */
 const FREE_REFUSALS_MAX = 20;
@@ -67,9 +68,7 @@ export function runnerOf(runner: Runner): RunStep {
   return function* run<T>(name: string, action: Action<T>, serde: Serde<T>): Operation<T> {
     const { maxRetryAttempts } = retries;
     const policy = maxRetryAttempts === undefined ? undefined : policyOf(runner, maxRetryAttempts);
-    const options = { ...(policy === undefined ? retries : { maxRetryAttempts: 1 }), serde };
-    // The SDK cannot encode an infinite time, and would report that instead of the step's error.
-    if (options.maxRetryDuration === Infinity) delete options.maxRetryDuration;
+    const options = { ...(policy ? { maxRetryAttempts: 1 } : withValidTimes(retries)), serde };
     for (let before: Progress | undefined; ;) {
       // Only a run that the journal has already can be one that was lost.
       const lost = job?.rounds.loop.isReplaying ? countOf(context, "stet-lost-attempts") : 0;
@@ -127,7 +126,7 @@ async function failAttempt<T>(runner: Runner, step: string, action: Action<T>): 
     const thrown = error instanceof ProviderFailure ? errorForStet(runner, error) : error;
     const isFinal = isTerminal(context, thrown);
     await job?.report(originalOf(error), { step, attempt: job.attempt, isFinal });
-    throw isFinal ? thrown : withCauses(thrown);
+    throw isFinal ? thrown : withCauses(withValidDelay(thrown));
   }
 }
 
@@ -136,7 +135,7 @@ function errorForStet(runner: Runner, error: ProviderFailure): Error {
   const message = error.messageFor(payerOf(runner), false);
   if (kind === "hopeless") return recordOf(error, message);
   if (kind !== "busy") return new Error(message);
-  const boundMs = durationMs(runner.retries.maxRetryDuration ?? Infinity);
+  const boundMs = durationMs(withValidTimes(runner.retries).maxRetryDuration ?? Infinity);
   // Stet would wait as long as the message asks.
   if ((delayMs ?? 0) > boundMs) return recordOf(error, message);
   const earlier = Math.max(countOf(runner.context, "stet-attempt") - 1, 0);
@@ -184,7 +183,7 @@ async function recordFailure<T>(
   } catch (error) {
     const isSorted = error instanceof ProviderFailure;
     const isDecided = !isSorted && (isTerminal(runner.context, error) || isPause(error));
-    const after = isDecided ? undefined : planRetry(error, policy, before);
+    const after = isDecided ? undefined : planRetry(withValidDelay(error), policy, before);
     const isFinal = after === undefined && !isPause(error);
     const attempt = before.failures + before.refusals + 1;
     await runner.job?.report(originalOf(error), { step: name, attempt, isFinal });
@@ -264,11 +263,7 @@ function planRetry(error: unknown, policy: Policy, before: Progress): Progress |
 function delayMsOf(error: unknown, policy: Policy, { failures, refusals }: Progress): number {
   const grownMs = policy.initialRetryInterval * policy.retryIntervalFactor ** (failures + refusals);
   const usualMs = Math.min(grownMs, policy.maxRetryInterval);
-  if (error instanceof RetryableError) {
-    const askedMs = durationMs(error.retryAfter ?? usualMs);
-    // The step has run, so a refusal of its delay would only run it again.
-    return Number.isNaN(askedMs) ? usualMs : askedMs;
-  }
+  if (error instanceof RetryableError) return durationMs(error.retryAfter ?? usualMs);
   if (!(error instanceof ProviderFailure) || error.sorted.kind === "operator") return usualMs;
   const { kind, delayMs } = error.sorted;
   if (kind === "busy") return refusalDelayMs(delayMs, refusals);

@@ -1,8 +1,22 @@
-/** Sleeps and sends with a time. A replay compares no times, so they may read the clock. */
-import { type ClientSendOptions, type Duration, rpc } from "@restatedev/restate-sdk/fetch";
-import { delayOf, isTime, msUntil, sumOfUnits } from "#libraries/client/duration";
-import { refuseUnreadable } from "#libraries/client/duration-checks";
+/**
+ * Prepares the times of sleeps, sends and retries for the SDK. A replay compares no times, so they
+ * may read the clock.
+ */
+import {
+  type ClientSendOptions,
+  type Duration,
+  RetryableError,
+  rpc,
+} from "@restatedev/restate-sdk/fetch";
+import { delayOf, isTime, isUnreadable, msUntil, sumOfUnits } from "#libraries/client/duration";
+import { NEEDS_DURATION, refuseUnreadable } from "#libraries/client/duration-checks";
+import { warnOnce } from "#libraries/client/options";
+import type { StepRetries } from "#libraries/client/stream-types";
 import { refuseUnknown } from "./checks.ts";
+
+const RETRY_TIMES = ["maxRetryDuration", "initialRetryInterval", "maxRetryInterval"] as const;
+/** These 100 years stand for any longer time. */
+const RETRY_MS_MAX = 100 * 365 * 86_400_000;
 
 /**
  * The SDK refuses a negative duration, as the difference to a time that has passed is.
@@ -24,4 +38,27 @@ export function sendOptions<Input>(options: ClientSendOptions<Input> & { readonl
   refuseUnknown(options, "A send", "delay, at, idempotencyKey, limitKey, headers, input, name");
   refuseUnreadable(options.delay, "The delay of a send");
   return rpc.sendOpts<Input>({ ...options, delay: delayOf(options) ?? 0 });
+}
+
+/**
+ * The SDK takes an unreadable time of a retry for zero, and its attempt hangs at a negative or an
+ * infinite one. A step that succeeds needs none of them, so this warns, and refuses nothing.
+ */
+function retryMs(time: Duration | number | undefined, name: string): number | undefined {
+  if ((time ?? undefined) === undefined) return undefined;
+  if (isUnreadable(time)) return void warnOnce(`${name} is ignored, since it ${NEEDS_DURATION}`);
+  return Math.min(Math.max(typeof time === "number" ? time : sumOfUnits(time), 0), RETRY_MS_MAX);
+}
+
+export function withValidTimes<Options extends StepRetries>(options: Options): Options {
+  const valid = { ...options };
+  for (const name of RETRY_TIMES) Reflect.set(valid, name, retryMs(options[name], name));
+  return valid;
+}
+
+/** Changes the error itself, as `withCauses` does. */
+export function withValidDelay<T>(error: T): T {
+  if (error instanceof RetryableError)
+    Reflect.set(error, "retryAfter", retryMs(error.retryAfter, "retryAfter"));
+  return error;
 }

@@ -169,20 +169,65 @@ test("the delay of a RetryableError wins, and its attempts count", async () => {
   expect(seen).toEqual([0, 7, 14]);
 });
 
-test("a step keeps its usual delays if a RetryableError has a date as its delay", async () => {
+/** Each runs an action in a way that has its own path to the SDK. */
+const WAYS = {
+  step: (context: Context, action: () => never, options = {}) => context.step("a", action, options),
+  run: (context: Context, action: () => never, options = {}) => context.run("a", action, options),
+  code: async (_: Context, action: () => never) => action(),
+};
+
+test.each(
+  Object.entries(WAYS).flatMap(([name, way]) =>
+    [new Date(0), "30"].map((retryAfter) => ({ name, way, retryAfter })),
+  ),
+)("a $name ignores the retryAfter $retryAfter", async ({ way, retryAfter }) => {
   const post = () => {
     seeSecond();
-    throw new stet.RetryableError("later", { retryAfter: new Date() as never });
+    throw new stet.RetryableError("later", { retryAfter: retryAfter as never });
   };
 
-  await play("three", (context) => context.step("post", post));
+  await play("three", (context) => way(context, post));
+  const underRetry = seen.splice(0);
+  // Only the policy counts here, and it counts no failure that has named a delay.
+  await play("kills", (context) => way(context, post));
 
-  expect(seen).toEqual([0, 15, 45]);
+  expect([underRetry, seen.length]).toEqual([[0, 15, 45], 5]);
+});
+
+test.each(
+  (["step", "run"] as const).flatMap((way) =>
+    (
+      [
+        [{ maxRetryDuration: "1h" }, 5],
+        [{ maxRetryDuration: new Date(0) }, 5],
+        [{ maxRetryDuration: { minutes: Number.NaN } }, 5],
+        [{ initialRetryInterval: "30s" }, 5],
+        [{ maxRetryDuration: -5_000 }, 1],
+        [{ maxRetryDuration: Infinity }, 8],
+        [{ maxRetryDuration: { days: Infinity } }, 8],
+        [{ maxRetryInterval: Infinity }, 8],
+      ] as const
+    ).map(([options, runs]) => ({ way, options, runs })),
+  ),
+)("a $way with $options ends after $runs runs", async ({ way, options, runs }) => {
+  // The policy kills after five attempts, and the eighth run is the last in any case.
+  const post = () => {
+    seeSecond();
+    throw seen.length < 8 ? new Error("down") : new stet.TerminalError("refused");
+  };
+
+  const { state } = await play("kills", (context) => WAYS[way](context, post, options));
+
+  expect([state, seen.length]).toEqual(["failed", runs]);
 });
 
 test.each<[string, (context: stet.Context, time: never) => Promise<unknown>]>([
   ["sleep", (context, time) => context.sleep(time)],
   ["timeout", (context, timeout) => context.step("post", seeSecond, { timeout })],
+  [
+    "send",
+    async (context, delay) => context.serviceSendClient(jobs).remind(stet.rpc.sendOpts({ delay })),
+  ],
   ["forgotten await", (context) => context.sleep(context.step("wait", () => 5) as never)],
 ])("a %s without a duration fails the job, and is not over at once", async (_, wait) => {
   const time = Temporal.Instant.from("2100-01-01T00:00Z") as never;

@@ -69,6 +69,7 @@ const levelIn = (order: string) =>
   );
 const tenants = stet.limit("tenants", { each: { concurrency: 1 } });
 const NOPE = { nope: 1 } as never;
+const SEND = { service: "Plain", method: "undeclared", parameter: new Uint8Array() };
 const one = () => 1;
 const lacks = (owner: string) => `${owner} has no option "nope"`;
 /** Each use has the outcome that 0.6.0's library gave it. */
@@ -76,6 +77,7 @@ const MISUSES: [(context: stet.Context<string | undefined>) => unknown, string][
   [(it) => it.sleep({ weeks: 1 } as never), "done"],
   [(it) => it.awakeable().promise.orTimeout("1h" as never), "Timeout occurred"],
   [(it) => it.sleep(new Date(Number.NaN)), "done"],
+  [(it) => it.genericSend({ ...SEND, delay: { weeks: 1 } as never }), "done"],
   [
     (it) => it.step("a", one, { limit: tenants }),
     "The limit tenants counts each tenant or key, and this call has no scope",

@@ -181,6 +181,8 @@ test.each([
   { weeks: 1, days: 2 },
   { hours: 1, mins: 5 },
   { wait: 5 },
+  { until: "2030-01-01" },
+  { delay: { days: 1 } },
   { days: Number.NaN },
   Number.NaN,
   inheriting({ weeks: 1, days: 0 }),
