@@ -5,7 +5,7 @@ import inspect
 from annotationlib import Format
 from collections.abc import Callable
 from datetime import timedelta
-from types import SimpleNamespace
+from types import NoneType, SimpleNamespace
 from typing import Any, Generic, TypeVar, get_type_hints
 
 import restate
@@ -144,10 +144,17 @@ def _changed_type(value: object) -> type:
 
 def _result_type_of(function: Callable[..., object]) -> object:
     try:
-        return _evaluate_signature(function)
+        hint = _evaluate_signature(function)
     except NameError:
-        # The type of a parameter may be imported only under `TYPE_CHECKING`.
-        hint = inspect.signature(function, annotation_format=Format.FORWARDREF).return_annotation
+        hint = _evaluate_result(function)
+    # The partial of a class has the return annotation of its `__init__`.
+    created = function.func if isinstance(function, functools.partial) else None
+    return created if isinstance(created, type) and hint in (None, NoneType) else hint
+
+
+def _evaluate_result(function: Callable[..., object]) -> object:
+    """Skips the parameters, whose types may be imported only under `TYPE_CHECKING`."""
+    hint = inspect.signature(function, annotation_format=Format.FORWARDREF).return_annotation
     result = SimpleNamespace(__annotations__={"return": hint})
     return get_type_hints(result, _globals_of(function), include_extras=True)["return"]
 
@@ -178,9 +185,7 @@ def _evaluate_signature(function: Callable[..., object]) -> object:
         return inspect.Signature.empty
     if isinstance(hint, str):
         hint = inspect.signature(function, eval_str=True).return_annotation
-    # The partial of a class has the return annotation of its `__init__`.
-    created = function.func if isinstance(function, functools.partial) else None
-    return created if hint is None and isinstance(created, type) else hint
+    return hint
 
 
 def plain_step(action: Action, run: RunStep) -> Operation[Any]:

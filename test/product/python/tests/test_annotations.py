@@ -60,9 +60,18 @@ def test_a_decorators_class_in_another_module_does_not_name_the_result(stet_serv
     assert play(stet_server, script).result() is True
 
 
-def test_the_partial_of_a_class_returns_that_class(stet_server: Server) -> None:
+@dataclass(init=False)
+class Refund:
+    amount: int
+
+    def __init__(self, amount: Decimal | int) -> None:
+        self.amount = int(amount)
+
+
+@pytest.mark.parametrize("created", [Receipt, Refund])
+def test_the_partial_of_a_class_returns_that_class(stet_server: Server, created: type) -> None:
     async def script(ctx: stet.ObjectContext) -> object:
-        return await ctx.step("create", functools.partial(Receipt, 5)) == Receipt(5)
+        return bool(await ctx.step("create", functools.partial(created, 5)) == created(5))
 
     assert play(stet_server, script).result() is True
 
