@@ -46,7 +46,11 @@ export function sendOptions<Input>(options: ClientSendOptions<Input> & { readonl
  */
 function retryMs(time: Duration | number | undefined, name: string): number | undefined {
   if ((time ?? undefined) === undefined) return undefined;
-  if (isUnreadable(time)) return void warnOnce(`${name} is ignored, since it ${NEEDS_DURATION}`);
+  if (isUnreadable(time)) {
+    warnOnce(`${name} ${NEEDS_DURATION}`);
+    // An ignored bound could let a step repeat without end.
+    return name === "maxRetryDuration" ? 0 : undefined;
+  }
   return Math.min(Math.max(typeof time === "number" ? time : sumOfUnits(time), 0), RETRY_MS_MAX);
 }
 

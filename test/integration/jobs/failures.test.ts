@@ -198,9 +198,10 @@ test.each(
   (["step", "run"] as const).flatMap((way) =>
     (
       [
-        [{ maxRetryDuration: "1h" }, 5],
-        [{ maxRetryDuration: new Date(0) }, 5],
-        [{ maxRetryDuration: { minutes: Number.NaN } }, 5],
+        [{ maxRetryDuration: "1h" }, 1],
+        [{ maxRetryDuration: "1h", initialRetryInterval: { minutes: 5 } }, 1],
+        [{ maxRetryDuration: new Date(0) }, 1],
+        [{ maxRetryDuration: { minutes: Number.NaN } }, 1],
         [{ initialRetryInterval: "30s" }, 5],
         [{ maxRetryDuration: -5_000 }, 1],
         [{ maxRetryDuration: Infinity }, 8],

@@ -34,7 +34,6 @@ test.each([
   { initialRetryInterval: 100 },
   { maxRetryDuration: { days: 1 } },
   { maxRetryDuration: Infinity },
-  { maxRetryDuration: new Date(0) },
 ])("after twenty refusals, a step with %j follows the handler's policy", async (options) => {
   expect(await delayAfter(20, options)).toBeGreaterThan(0);
   expect(await delayAfter(21, options)).toBeUndefined();
