@@ -2,7 +2,7 @@
 import type { Scheduler } from "#base/clock";
 import { withLongDelays } from "#base/long-timer";
 
-/** A delay beyond 24.8 days would fire at once, so use this only for delays that the code bounds. */
+/** Use this only for delays that the code bounds, since one beyond 24.8 days fires at once. */
 export const shortScheduler: Scheduler = {
   after(delayMs, run) {
     const timer = setTimeout(run, delayMs);

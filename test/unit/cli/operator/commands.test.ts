@@ -260,18 +260,6 @@ describe("nodes", () => {
     expect([undrained.exitCode, drained.exitCode]).toEqual([0, 0]);
   });
 
-  test("are all drained by the first request, and then named one by one", async () => {
-    const answers = { ...lists, "nodes.setWorkerState": () => ({}) };
-    const { calls } = await runCommand("nodes drain N1 N2 N3 --no-wait", { answers });
-
-    const state = { workerState: "draining", force: false };
-    expect(calls.slice(1).map(({ request }) => request)).toEqual([
-      { nodeId: 1, otherNodeIds: [2, 3], ...state },
-      { nodeId: 2, ...state },
-      { nodeId: 3, ...state },
-    ]);
-  });
-
   test("get states, and being gone is asked about", async () => {
     const answers = {
       ...lists,

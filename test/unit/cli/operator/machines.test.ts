@@ -82,3 +82,19 @@ test.each([
   expect(exitCode).toBe(0);
   expect(noted.match(/^Machine[^.]*\.2"\)/)?.[0]).toBe(note);
 });
+
+test("the first request drains all nodes of a machine, and the others name one each", async () => {
+  const answers = {
+    "nodes.list": () => ({ nodes: nodesOf(2, 3) }),
+    "nodes.setWorkerState": () => ({}),
+  };
+
+  const { calls } = await runCommand("nodes drain stet-1 stet-1.2 stet-1.3 --no-wait", { answers });
+
+  const state = { workerState: "draining", force: false };
+  expect(calls.slice(1).map(({ request }) => request)).toEqual([
+    { nodeId: 1, otherNodeIds: [3, 5], ...state },
+    { nodeId: 3, ...state },
+    { nodeId: 5, ...state },
+  ]);
+});
