@@ -1,10 +1,11 @@
 // A closed node leaves some timers behind, since its process would end. A worker goes on instead.
-import { backgroundScheduler, systemScheduler } from "#async/timers";
+import { backgroundScheduler, shortScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 
 const pending = new Set<ScheduledCall>();
 
-for (const scheduler of [systemScheduler, backgroundScheduler]) {
+// The timers of `systemScheduler` are those of `shortScheduler`.
+for (const scheduler of [shortScheduler, backgroundScheduler]) {
   const { after } = scheduler;
   scheduler.after = (delayMs, run) => {
     const call = after(delayMs, () => {

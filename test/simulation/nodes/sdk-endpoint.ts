@@ -1,7 +1,7 @@
 /** Runs services of the real SDK in a simulated deployment, under virtual time. */
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
-import { systemScheduler } from "#async/timers";
+import { shortScheduler, systemScheduler } from "#async/timers";
 import type { SimWorld } from "../sim-world.ts";
 import type { HandlerConnection, HandlerRunner, SimDeployment } from "./sim-deployment.ts";
 import type { SimServer } from "./sim-server.ts";
@@ -89,6 +89,7 @@ export async function withVirtualRuntime<T>(
     replace(timers, { setImmediate }),
     replace(Date, { now: () => world.wallMs }),
     replace(systemScheduler, { after: world.after.bind(world) }),
+    replace(shortScheduler, { after: world.after.bind(world) }),
     replace(globalThis, { fetch: (url: string, init: RequestInit) => post(servers(), url, init) }),
   ];
   try {
