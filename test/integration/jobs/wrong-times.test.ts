@@ -102,7 +102,7 @@ test.each(
   expect([state, seen.length]).toEqual(["failed", runs]);
 });
 
-test.each<[string, (context: stet.Context, time: never) => Promise<unknown>]>([
+test.each<[string, (context: Context, time: never) => Promise<unknown>]>([
   ["sleep", (context, time) => context.sleep(time)],
   ["timeout", (context, timeout) => context.step("post", seeSecond, { timeout })],
   [
