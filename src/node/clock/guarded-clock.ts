@@ -82,7 +82,8 @@ export class GuardedClock implements Clock {
     if (jumpMs > FUTURE_MS_MIN) this.#unsteadyAtMs = beforeMs;
     this.#time = time;
     this.#latestOriginMs = Math.max(this.#latestOriginMs, time.originMs);
-    this.#aheadMs = Math.round(ownMs - time.originMs);
+    // Both origins lack a fraction of a millisecond. Rounding up keeps timers from firing early.
+    this.#aheadMs = Math.ceil(ownMs - time.originMs);
     return wallMs - this.#aheadMs;
   }
 }
