@@ -6,12 +6,13 @@ import * as stet from "#libraries/handlers/index";
 
 const CALL = Buffer.from("00000000000000080a0161120161180104000000000000027200", "hex");
 const ERROR_MESSAGE = 2;
+const RUN_RESULT = 5;
 const { root } = protobuf.parse(
   'syntax = "proto2"; message Error { optional uint32 next_retry_delay = 8; }',
 );
 
-/** Returns the delay that the attempt requests. Stet counts only a failure that requests none. */
-async function delayAfter(attempt: number, options: object) {
+/** Returns the messages of an attempt whose step is refused. */
+async function attemptOf(attempt: number, options: object) {
   const refuse = () => Promise.reject(new Error("busy"));
   const run = (context: stet.Context) =>
     context.step("ask", refuse, { ...options, classifyError: () => "busy" });
@@ -23,10 +24,20 @@ async function delayAfter(attempt: number, options: object) {
   };
   const request = { method: "POST", headers, body: CALL };
   const response = await handler(new Request("http://localhost/invoke/Model/run", request));
-  let rest = Buffer.from(await response.arrayBuffer());
-  while (rest.readUInt16BE(0) !== ERROR_MESSAGE) rest = rest.subarray(8 + rest.readUInt32BE(4));
+  const messages = new Map<number, Buffer>();
+  for (let rest = Buffer.from(await response.arrayBuffer()); rest.length > 0;) {
+    const end = 8 + rest.readUInt32BE(4);
+    messages.set(rest.readUInt16BE(0), rest.subarray(8, end));
+    rest = rest.subarray(end);
+  }
+  return messages;
+}
+
+/** Returns the delay that the attempt requests. Stet counts only a failure that requests none. */
+async function delayAfter(attempt: number, options: object) {
   const type = root.lookupType("Error");
-  return type.toObject(type.decode(rest.subarray(8, 8 + rest.readUInt32BE(4))))["nextRetryDelay"];
+  const message = (await attemptOf(attempt, options)).get(ERROR_MESSAGE) as Buffer;
+  return type.toObject(type.decode(message))["nextRetryDelay"];
 }
 
 test.each([
@@ -37,4 +48,10 @@ test.each([
 ])("after twenty refusals, a step with %j follows the handler's policy", async (options) => {
   expect(await delayAfter(20, options)).toBeGreaterThan(0);
   expect(await delayAfter(21, options)).toBeUndefined();
+});
+
+test("a step whose maxRetryDuration is unreadable is not retried after a refusal", async () => {
+  const messages = await attemptOf(1, { maxRetryDuration: new Date(0) });
+
+  expect([messages.has(RUN_RESULT), messages.has(ERROR_MESSAGE)]).toEqual([true, false]);
 });
