@@ -3,7 +3,7 @@
  * known names as the text that it prints, such as `"url, token"`.
  */
 
-/** Options may come from data, so their names have no bound of their own. */
+/** Options and steps may come from data, so their names have no bound of their own. */
 const WARNINGS_MAX = 100;
 const NAME_CHARACTERS_MAX = 100;
 const warned = new Set<string>();
@@ -32,10 +32,10 @@ export function warnOfUnknown(options: object | undefined, owner: string, known:
   }
 }
 
-export function warnOnce(text: string): void {
+export function warnOnce(text: string, log = warn): void {
   if (warned.has(text) || warned.size >= WARNINGS_MAX) return;
   warned.add(text);
-  warn(text);
+  log(text);
 }
 
 export function warn(text: string): void {

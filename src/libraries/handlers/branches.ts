@@ -5,6 +5,7 @@
  * a warning. Calls of an older order get the same checks: a false alarm fails an attempt, while a
  * missed swap gives one branch another's result, and can repeat a step.
  */
+import { warnOnce } from "#libraries/client/options";
 import type { RunStep, Serde } from "#libraries/client/stream-types";
 import {
   ASIDE,
@@ -18,9 +19,7 @@ import {
 } from "./branch-marks.ts";
 import type { Loop } from "./loop.ts";
 
-const WARNINGS_MAX = 100;
 const REMEDY = "Give each step a name of its own, or move those awaits into steps";
-const warned = new Set<string>();
 
 /** Watches one step. Each method throws, after it has failed the attempt, if steps have swapped. */
 export interface Watch {
@@ -116,11 +115,10 @@ export class Branches {
 
   /** These steps may as well follow each other, so a process warns only once of each name. */
   #warnOfTwin(name: string): void {
-    if (warned.has(name) || warned.size >= WARNINGS_MAX) return;
-    warned.add(name);
-    this.#loop.log(
+    warnOnce(
       `Two steps "${name}" are in a handler that awaits timers, requests or the like. If those ` +
         `decide their order, a replay can swap their results. ${REMEDY}`,
+      (text) => this.#loop.log(text),
     );
   }
 

@@ -1,12 +1,12 @@
 /** The context that handlers get: that of the SDK, with the features of Stet. */
 import type * as restate from "@restatedev/restate-sdk/fetch";
-import { CancelledError } from "@restatedev/restate-sdk/fetch";
 import type { Budget } from "#libraries/client/budget";
 import { refuseUnreadable } from "#libraries/client/duration-checks";
 import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
 import { RETRY_OPTIONS, warnOfUnknown } from "#libraries/client/options";
 import type { RunStep, StepRun } from "#libraries/client/stream-types";
 import { watched } from "./branches.ts";
+import { CancelledError } from "./errors.ts";
 import { type FanOutOptions, fanOut, type ItemResult, type Task } from "./fan-out.ts";
 import { Job, type JobSettings } from "./job.ts";
 import type { SelectedLimit } from "./limit.ts";

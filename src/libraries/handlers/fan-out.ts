@@ -1,8 +1,9 @@
 /** The caller's side of a fan-out. `fan-out-parts.ts` does the work. */
-import { type Context, type ServiceDefinition, TerminalError } from "@restatedev/restate-sdk/fetch";
+import type { Context, ServiceDefinition } from "@restatedev/restate-sdk/fetch";
 import { utf8Length } from "#base/utf8";
 import type { StreamEnd } from "#libraries/client/stream-types";
 import { streamCall } from "#libraries/client/streamed-step";
+import { TerminalError } from "./errors.ts";
 import { callPart } from "./fan-out-parts.ts";
 import { refuseUnknownIn } from "./order.ts";
 

@@ -29,6 +29,7 @@ export {
 } from "./context.ts";
 export type { HandlerOptions, StateType } from "./definitions.ts";
 export { handler, object, service, shared, state, workflow } from "./definitions.ts";
+export { PauseError } from "./errors.ts";
 export type { FanOutOptions, ItemResult, Progress, Task } from "./fan-out.ts";
 export type { ErrorInfo, JobOptions, Retry, StepInfo } from "./job-options.ts";
 export { type Limit, type LimitLevel, type LimitOptions, limit, type Rule } from "./limit.ts";
@@ -37,7 +38,6 @@ export type { Indexed, ListOptions, ValuesOf } from "./lists.ts";
 export { handlerMetadata, metadata } from "./metadata.ts";
 export type { Failure } from "./on-failure.ts";
 export type { IndexValues } from "./paths.ts";
-export { PauseError } from "./pause-error.ts";
 export { LimitError } from "./permits.ts";
 export { ProviderError } from "./provider-errors.ts";
 export type { ProviderErrorKind } from "./provider-table.ts";

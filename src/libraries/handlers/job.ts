@@ -5,19 +5,16 @@
  * such a record would run that code again. So it fails the attempt, and Stet counts those.
  */
 import {
-  CancelledError,
   type Context,
   type RestatePromise,
-  RetryableError,
   type RunOptions,
   type Serde,
   serde as serdes,
-  TerminalError,
-  TimeoutError,
 } from "@restatedev/restate-sdk/fetch";
 import { backoffMs } from "#async/backoff";
 import { errorMessage } from "#base/error-message";
 import { withCauses } from "./causes.ts";
+import { CancelledError, RetryableError, TerminalError, TimeoutError } from "./errors.ts";
 import { type ErrorInfo, intervalsOf, type JobOptions } from "./job-options.ts";
 import { callHook, noteStart } from "./on-error.ts";
 import { endJob, endsJobs, requireEndOfJobs } from "./on-failure.ts";

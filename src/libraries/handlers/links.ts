@@ -1,14 +1,10 @@
 /** Approvals and callbacks: a handler waits until somebody uses a signed link. */
-import {
-  type Context,
-  type Duration,
-  RestatePromise,
-  TerminalError,
-} from "@restatedev/restate-sdk/fetch";
+import { type Context, type Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
 import { JSON_SERDE, JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import { printDuration } from "./checks.ts";
+import { TerminalError } from "./errors.ts";
 import type { Job } from "./job.ts";
 import { refuseUnknownIn } from "./order.ts";
 

@@ -1,6 +1,7 @@
 /** Calls `onError`, also for an input that the SDK refuses before the handler starts. */
-import { type HooksProvider, type Request, TerminalError } from "@restatedev/restate-sdk/fetch";
+import type { HooksProvider, Request } from "@restatedev/restate-sdk/fetch";
 import { shortScheduler } from "#async/timers";
+import { TerminalError } from "./errors.ts";
 import type { JobOptions } from "./job-options.ts";
 
 const REPORT_MS_MAX = 5_000;

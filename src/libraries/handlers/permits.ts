@@ -1,15 +1,11 @@
 /** A handler's calls of the built-in service `stet.limits`: permits for steps, and budgets. */
-import {
-  type Context,
-  type Duration,
-  TerminalError,
-  TimeoutError,
-} from "@restatedev/restate-sdk/fetch";
+import type { Context, Duration } from "@restatedev/restate-sdk/fetch";
 import { asLimitComponent, valueAsLimitComponent } from "#core/model/flow/call-template";
 import { type Budget, type BudgetJson, budgetOf, lowestBudget } from "#libraries/client/budget";
 import { JSON_SERDES } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import { printDuration } from "./checks.ts";
+import { TerminalError, TimeoutError } from "./errors.ts";
 import { keysOf, requirePublished, requireUnits, type SelectedLimit } from "./limit.ts";
 import type { Priority } from "./metadata.ts";
 import { hasNewestOrder } from "./order.ts";

@@ -1,12 +1,8 @@
 /** What a provider's error becomes: for the retries of its step, for Stet, and for the handler. */
-import {
-  type Context,
-  type Duration,
-  RestateError,
-  TerminalError,
-} from "@restatedev/restate-sdk/fetch";
+import { type Context, type Duration, RestateError } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
 import { durationMs, UseInStepError } from "./checks.ts";
+import { TerminalError } from "./errors.ts";
 import { KINDS, type ProviderErrorKind, type Sorted, sortError } from "./provider-table.ts";
 import { isTerminal } from "./sdk-internals.ts";
 

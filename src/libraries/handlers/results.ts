@@ -1,7 +1,8 @@
 /** Checks that the result of a step or a job can be recorded. */
-import { TerminalError } from "@restatedev/restate-sdk/fetch";
+
 import { errorMessage } from "#base/error-message";
 import { warn } from "#libraries/client/options";
+import { TerminalError } from "./errors.ts";
 
 /** JSON writes these types as `{}`. Each leaves the set with its warning. */
 const emptiedTypes = new Set([

@@ -1,11 +1,5 @@
 /** Retries a step. If that has `maxRetryAttempts`, each of its failures goes into the journal. */
-import {
-  type Context,
-  type Duration,
-  RetryableError,
-  TerminalError,
-  TimeoutError,
-} from "@restatedev/restate-sdk/fetch";
+import type { Context, Duration } from "@restatedev/restate-sdk/fetch";
 import { errorMessage } from "#base/error-message";
 import { shortenText } from "#core/model/encoding/shorten-text";
 import { STACK_KEY } from "#core/model/job-failure";
@@ -13,6 +7,7 @@ import { type Operation, wait } from "#libraries/client/operation";
 import type { RunStep, Serde, StepRetries } from "#libraries/client/stream-types";
 import { withCauses } from "./causes.ts";
 import { durationMs } from "./checks.ts";
+import { RetryableError, TerminalError, TimeoutError } from "./errors.ts";
 import type { Job } from "./job.ts";
 import { limitErrorOfRecord, type Permit } from "./permits.ts";
 import {

@@ -1,17 +1,17 @@
 /** Runs operations on an attempt's loop, and decides when the handler sees the end of each. */
 import { AsyncResource } from "node:async_hooks";
-import {
-  CancelledError,
-  type Context,
-  type Duration,
-  TimeoutError,
-} from "@restatedev/restate-sdk/fetch";
+import type { Context, Duration } from "@restatedev/restate-sdk/fetch";
 import { ORDER, ORDER_HEADER } from "#core/model/library-order";
 import type { Operation } from "#libraries/client/operation";
+import { warnOnce } from "#libraries/client/options";
 import { Branches } from "./branches.ts";
+import { CancelledError, TimeoutError } from "./errors.ts";
 import { Loop, type LoopOwner } from "./loop.ts";
 import { catchingRejections } from "./rejections.ts";
 import type { SdkPromise } from "./sdk-internals.ts";
+
+const UNAWAITED =
+  "has ended before a step began. Await each step, and use Promise.all with map, not forEach";
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 type Awaitable = Promise<unknown> & SdkPromise;
@@ -62,7 +62,9 @@ export class Rounds implements LoopOwner {
   isInOperation = false;
   /** Counts the cancellations that the handler has got. */
   cancellations = 0;
-  /** Counts the steps that the handler has begun. */
+  /** Counts the steps that the handler has made. */
+  madeCount = 0;
+  /** Counts those that have begun. */
   stepCount = 0;
   readonly #context: Context;
   #collected: Task[] = [];
@@ -86,10 +88,13 @@ export class Rounds implements LoopOwner {
   async host<T>(handler: () => Promise<T>, isFinal: (error: unknown) => boolean): Promise<T> {
     let retried: Error | undefined;
     try {
-      return await catchingRejections(handler, {
+      const result = await catchingRejections(handler, {
         isOwn: () => this.loop.action === undefined,
         warn: (error) => this.loop.log("A branch has failed unnoticed", error),
       });
+      if (this.madeCount > this.stepCount)
+        warnOnce(`${this.#context.request().target} ${UNAWAITED}`);
+      return result;
     } catch (error) {
       if (!isFinal(error)) retried = new Error("The handler has failed");
       throw error;

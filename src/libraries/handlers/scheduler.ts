@@ -27,6 +27,7 @@ export class Scheduler {
 
   step<T>(operation: Operation<unknown>, { timeout }: Timed = {}): Promise<T> {
     const task = new Task(operation, true, timeout);
+    if (this.rounds) this.rounds.madeCount++;
     return lazy(async () => {
       const ms = timeout === undefined ? 0 : durationMs(timeout ?? Number.NaN);
       if (ms >= 0 && Number.isFinite(ms)) return this.#start(task, "A step");

@@ -7,10 +7,9 @@ import {
   type JournalValueCodec,
   RestateError,
   RestatePromise,
-  RetryableError,
   type Serde,
-  TerminalError,
 } from "@restatedev/restate-sdk/fetch";
+import { RetryableError, TerminalError } from "./errors.ts";
 
 /** The tests run with this version. `sdk-check.ts` tries any other when a process starts. */
 export const SDK_VERSION = "1.18.4";
@@ -182,7 +181,7 @@ export function takeOver(given: object, listener: SdkListener): Sdk {
         if (answer === "CancelSignalReceived") return "cancelled";
         if (answer === "WaitExternalProgress") return "waiting";
         if (typeof answer === "string" || answer.ExecuteRun === undefined)
-          throw unknownSdkError(`its core answers ${answer}`);
+          throw unknownSdkError(`its core answers ${JSON.stringify(answer)}`);
         runs.add(answer.ExecuteRun);
       }
     },

@@ -1,6 +1,5 @@
 /** Steps that may have a limit, and that back off when their provider is busy. */
 import {
-  CancelledError,
   type Context,
   type Duration,
   type Serde,
@@ -11,6 +10,7 @@ import { RETRY_OPTIONS } from "#libraries/client/options";
 import { StepCancelled, StepControl } from "#libraries/client/running-steps";
 import type { RunStep, StepRetries, StepRun } from "#libraries/client/stream-types";
 import { refuseUndefinedLimits } from "./checks.ts";
+import { CancelledError } from "./errors.ts";
 import { intervalsOf } from "./job-options.ts";
 import type { CostIsFor } from "./metadata.ts";
 import { refuseUnknownIn } from "./order.ts";

@@ -1,10 +1,5 @@
 /** A handler's access to a stream. */
-import {
-  type Context,
-  type Duration,
-  type RestatePromise,
-  TerminalError,
-} from "@restatedev/restate-sdk/fetch";
+import type { Context, Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
 import { JSON_SERDE } from "#libraries/client/json-serde";
 import { type Operation, wait } from "#libraries/client/operation";
 import type {
@@ -17,6 +12,7 @@ import type {
 import { streamCall, streamedStep } from "#libraries/client/streamed-step";
 import { watched } from "./branches.ts";
 import { printDuration } from "./checks.ts";
+import { TerminalError } from "./errors.ts";
 import { refuseUnknownIn } from "./order.ts";
 import { sorting } from "./provider-errors.ts";
 import type { NameIfDated, Recorded } from "./recorded.ts";

@@ -2,17 +2,13 @@
  * Prepares the times of sleeps, sends and retries for the SDK. A replay compares no times, so they
  * may read the clock.
  */
-import {
-  type ClientSendOptions,
-  type Duration,
-  RetryableError,
-  rpc,
-} from "@restatedev/restate-sdk/fetch";
+import { type ClientSendOptions, type Duration, rpc } from "@restatedev/restate-sdk/fetch";
 import { delayOf, isTime, isUnreadable, msUntil, sumOfUnits } from "#libraries/client/duration";
 import { NEEDS_DURATION, refuseUnreadable } from "#libraries/client/duration-checks";
 import { warnOnce } from "#libraries/client/options";
 import type { StepRetries } from "#libraries/client/stream-types";
 import { refuseUnknown } from "./checks.ts";
+import { RetryableError } from "./errors.ts";
 
 const RETRY_TIMES = ["maxRetryDuration", "initialRetryInterval", "maxRetryInterval"] as const;
 /** These 100 years stand for any longer time. */
