@@ -172,6 +172,18 @@ test("a dry run is recorded as one on both ports, and refused where there is non
   ]);
 });
 
+test("a change of several nodes in one request names them all", async () => {
+  const body = { nodeId: 1, otherNodeIds: [2, 3], workerState: "active" };
+
+  const entries = await entriesOf(1, () =>
+    ask(0, "POST", "/stet/cluster/nodes.setWorkerState", { body }),
+  );
+
+  expect(entries).toMatchObject([
+    { target: "1/active", result: "done", details: { other_node_ids: "2 3" } },
+  ]);
+});
+
 test("entries say what was read, where data goes and what a token got, and keep no secret", async () => {
   const query = "SELECT value FROM state WHERE service_key = 'ada' AND value_utf8 = 'hunter2'";
   const headers = { "x-key": "hunter2" };
