@@ -118,6 +118,10 @@ const FOR_TOOLS = {
  */
 const FOR_MEMBERS = {
   "cluster.report": readOperation("cluster", "Tell how this node and its replicas are"),
+  "cluster.store-conditions": readOperation(
+    "cluster",
+    "Tell why this node cannot start on its store",
+  ),
   "cluster.replica-size": readOperation("cluster", "Estimate the size of this node's replicas"),
   "cluster.transfer-leader": changeOperation(
     "cluster",

@@ -16,6 +16,7 @@ import {
   JOIN_SERVICE,
   PROVISION_SERVICE,
 } from "../membership/first-contact.ts";
+import { serveStoreConditions } from "../placement/store-conditions.ts";
 import { StoreRepair } from "../repair/store-repair.ts";
 import { ClusterNode } from "./cluster-node.ts";
 import { deferToNextLoopTurn } from "./runtime.ts";
@@ -61,6 +62,7 @@ export async function startCluster(given: ClusterOptions): Promise<Cluster> {
       });
       cleanup.push(() => transport.close());
       repair.answerPeers(transport);
+      serveStoreConditions(transport, () => options.conditions?.list() ?? []);
       options.onTransport?.(transport);
       opened = transport;
       return transport;

@@ -34,6 +34,7 @@ import {
 } from "../placement/partition-table-codec.ts";
 import { allReplicas, type PlacementTable, routingTableOf } from "../placement/placement-table.ts";
 import { explainImpossibleReplication } from "../placement/replication.ts";
+import { requestStoreConditions } from "../placement/store-conditions.ts";
 import { requireReplaceable } from "./dead-node.ts";
 import { enableNewestFormat } from "./format-upgrade.ts";
 import { PartitionOperatorService } from "./operator-partitions.ts";
@@ -152,15 +153,17 @@ export class OperatorServices {
       reports = await requestLiveNodeReports(cluster);
     }
     const metadataLeader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
+    const nodes = cluster.membership.nodes().map(async (node) => {
+      const report = reports.find(({ nodeId }) => nodeId === node.nodeId);
+      if (report !== undefined || !node.isAlive) return { ...node, report };
+      return { ...node, storeConditions: await requestStoreConditions(cluster.calls, node.nodeId) };
+    });
     const partitions = await this.#partitions.rows(reports);
     return {
       clusterName,
       clusterFingerprint: cluster.membership.clusterFingerprint.toString(),
       answeredBy: cluster.membership.self.nodeId,
-      nodes: cluster.membership.nodes().map((node) => ({
-        ...node,
-        report: reports.find(({ nodeId }) => nodeId === node.nodeId),
-      })),
+      nodes: await Promise.all(nodes),
       metadata: metadataLeader && {
         leaderNode: metadataLeader.nodeId,
         term: metadataLeader.term,

@@ -6,6 +6,7 @@
  * field that an earlier version omits is optional here, and its comment says what its absence
  * means.
  */
+import type { Condition } from "#base/conditions";
 import type { NodeInfo } from "../membership/membership.ts";
 import type {
   NodeStorageState,
@@ -58,6 +59,8 @@ export type NodeReply = NodeInfo;
 export interface StatusNodeReply extends NodeReply {
   /** The node's own status report. Missing if the node did not respond. */
   readonly report?: NodeReport | undefined;
+  /** Why a living node without a report cannot start on its store. Missing if that is unknown. */
+  readonly storeConditions?: readonly Condition[] | undefined;
 }
 
 export interface ListedNodeReply extends NodeReply {

@@ -1,6 +1,7 @@
 // Method: whole nodes under virtual time, whose stores refuse to read some rows as RocksDB does
 // after a flipped bit. No operator acts, and the accounts must count every call once.
 import { describe, expect, test } from "vitest";
+import { findProblems } from "#core/cluster-status/index";
 import { wholePartitionRange } from "#runtime/partition-store/index";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
 import { AccountCluster, codesOf } from "./nodes/account-cluster.ts";
@@ -138,6 +139,21 @@ describe("a node with a damaged store", () => {
 
     expect(servers.map(({ otherStores }) => otherStores.size)).toEqual([0, 0, 0]);
     await trial.callAll(servers[0]);
+  });
+
+  test("is named by the others' health while it waits for a source in its start", async () => {
+    const trial = await AccountCluster.start(3);
+    const [first, second, third] = trial.servers;
+    for (const server of [first, second]) strikeUnusedRows(server);
+
+    strike(third, "unopenable");
+    await trial.world.runFor(REPAIR_MS);
+
+    expect(third.host).toBeUndefined();
+    const { weaknesses } = findProblems((await trial.operate("cluster.status")) as never);
+    expect(weaknesses.map(({ message }) => message)).toContainEqual(
+      expect.stringMatching(`"${third.name}".*store is damaged.*no other node can send`),
+    );
   });
 
   test("is repaired after reads have failed for a while on all nodes", async () => {

@@ -116,7 +116,8 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
       for (const text of describeOldReport(report)) add(node, `: ${text}`);
     }
     if (isAlive && report?.isStarting === true) add(node, " is starting, and takes no calls yet");
-    for (const condition of (isAlive ? report?.conditions : undefined) ?? []) {
+    const conditions = report?.conditions ?? node.storeConditions;
+    for (const condition of (isAlive ? conditions : undefined) ?? []) {
       // Skip a single node's report of a leaderless partition. `findProblems` decides that from the
       // reports of all nodes together.
       if (condition.code === ("PARTITION_WITHOUT_LEADER" satisfies ConditionCode)) continue;
