@@ -168,26 +168,36 @@ export class AdminClient {
     const { extendsQueryTimeout: isPatient = false, onWaiting } = this.#options;
     if (!isPatient || request.runsSql !== true) return this.#send(path, request);
     const onPiece = (): void => undefined;
+    const probes = new AbortController();
+    const probe = () => this.#probe(probes.signal);
     try {
-      return await this.#send(path, { ...request, onPiece, probe: () => this.#probe() });
+      return await this.#send(path, { ...request, onPiece, probe });
     } finally {
+      probes.abort();
       onWaiting?.("");
     }
   }
 
-  /** Probes the node, and reports whether the query is waiting for the index or is running. */
-  async #probe(): Promise<void> {
-    const query = { limit: 1, wait: "0s" };
-    try {
-      const { indexing } = await this.call<Pick<InvocationList, "indexing">>("/stet/invocations", {
-        query,
-      });
-      const percent = Math.floor((indexing?.part ?? 0) * 100);
-      this.#options.onWaiting?.(indexing ? `indexing: ${percent} %` : "busy with the query");
-    } catch (error) {
-      // An error response also proves that the node is alive.
-      if (NO_RESPONSE_CODES.has((error as OperatorError).code)) throw error;
-    }
+  /** A busy node may take long to start its query process, so its health counts too. */
+  async #probe(signal: AbortSignal): Promise<void> {
+    const asked = [this.#reportProgress(signal), this.fetch("/health", { signal })];
+    const answers = asked.map((answer) =>
+      answer.catch((error: OperatorError) => {
+        // An error response also proves that the node is alive.
+        if (NO_RESPONSE_CODES.has(error.code)) throw error;
+      }),
+    );
+    await Promise.any(answers);
+  }
+
+  /** Reports whether the query is waiting for the index or is running. */
+  async #reportProgress(signal: AbortSignal): Promise<void> {
+    const { indexing } = await this.call<Pick<InvocationList, "indexing">>("/stet/invocations", {
+      query: { limit: 1, wait: "0s" },
+      signal,
+    });
+    const percent = Math.floor((indexing?.part ?? 0) * 100);
+    this.#options.onWaiting?.(indexing ? `indexing: ${percent} %` : "busy with the query");
   }
 
   async #send(path: string, given: AdminRequest): Promise<Buffer> {

@@ -61,8 +61,22 @@ test("the needs of deployments wait for the index too", async () => {
   expect(report).toEqual({ deployments: [], needs: [] });
 });
 
+test("a query waits for a living node whose query process has not started yet", async () => {
+  const started = Promise.withResolvers<unknown>();
+  let probes = 0;
+  const health = () => {
+    if (++probes > 8) started.resolve({ rows: [{ a: 1 }] });
+    return {};
+  };
+  const later = () => started.promise;
+  const answers = { "SELECT 1": later, "GET /stet/invocations": later, "GET /health": health };
+  const client = await connect(answers, { extendsQueryTimeout: true });
+
+  expect(await client.rows("SELECT 1")).toEqual([{ a: 1 }]);
+});
+
 test("a node that takes a connection and does not answer is busy, not absent", async () => {
-  const answers = { "SELECT 1": never, "GET /stet/invocations": never };
+  const answers = { "SELECT 1": never, "GET /stet/invocations": never, "GET /health": never };
   const client = await connect(answers, { extendsQueryTimeout: true });
 
   await expect(client.rows("SELECT 1")).rejects.toMatchObject({
