@@ -111,29 +111,52 @@ async function cacheFrames(payload: Uint8Array): Promise<void> {
  * @throws WireFormatError
  */
 export function decompress(compressed: Uint8Array): Uint8Array {
-  const length = uncompressedLength(compressed);
-  requireIntact(isCompressed(compressed) && length <= COMPRESSED_BYTES_MAX);
+  const plain = new Uint8Array(Buffer.allocUnsafeSlow(plainLengthOf(compressed)).buffer);
   workspace ??= createWorkspace();
   const { cache } = workspace;
-  const plain = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
-  const reader = new ByteReader(compressed.subarray(COMPRESSED_HEADER_BYTES));
-  let position = 0;
-  const take = (count: number): Uint8Array => {
-    position += count;
-    requireIntact(position <= length);
-    return plain.subarray(position - count, position);
-  };
-  for (;;) {
-    const literal = reader.readBytes();
-    take(literal.length).set(literal);
-    if (!reader.hasMore) break;
-    const block = take(reader.readVarint());
-    const frame = reader.readBytes();
-    decompressFrame(frame, block);
-    cache.add(cache.hashOf(block), frame);
+  for (const { start, length, bytes, isFrame } of partsOf(compressed)) {
+    const block = plain.subarray(start, start + length);
+    if (isFrame) {
+      decompressFrame(bytes, block);
+      cache.add(cache.hashOf(block), bytes);
+    } else block.set(bytes);
   }
-  requireIntact(position === length);
   return plain;
+}
+
+/**
+ * Checks a value that is passed on as it is. That needs neither new memory nor the cache.
+ * @throws WireFormatError where `decompress` would
+ */
+export function verifyCompressed(compressed: Uint8Array): void {
+  workspace ??= createWorkspace();
+  for (const { length, bytes, isFrame } of partsOf(compressed)) {
+    if (!isFrame) continue;
+    requireIntact(length <= BLOCK_BYTES);
+    decompressFrame(bytes, workspace.output.subarray(0, length));
+  }
+}
+
+function plainLengthOf(compressed: Uint8Array): number {
+  const length = uncompressedLength(compressed);
+  requireIntact(isCompressed(compressed) && length <= COMPRESSED_BYTES_MAX);
+  return length;
+}
+
+/** Yields the literals and frames of a value, each with its place in the original. */
+function* partsOf(compressed: Uint8Array) {
+  const end = plainLengthOf(compressed);
+  const reader = new ByteReader(compressed.subarray(COMPRESSED_HEADER_BYTES));
+  let start = 0;
+  for (let isFrame = false; !isFrame || reader.hasMore; isFrame = !isFrame) {
+    const blockLength = isFrame ? reader.readVarint() : undefined;
+    const bytes = reader.readBytes();
+    const length = blockLength ?? bytes.length;
+    requireIntact(start + length <= end);
+    yield { start, length, bytes, isFrame };
+    start += length;
+  }
+  requireIntact(start === end);
 }
 
 /** Returns a view that is valid until the next call. It is empty if the block does not shrink. */

@@ -6,7 +6,8 @@
  * mark is stored under the empty key, in the batch of the first compressed value.
  */
 import { randomBytes } from "node:crypto";
-import { COMPRESSED_BYTES_MIN, compress, decompress } from "#compression";
+import { uncompressedLength } from "#base/compressed-header";
+import { COMPRESSED_BYTES_MIN, compress, decompress, verifyCompressed } from "#compression";
 import type {
   KeyRange,
   KeyValueEngine,
@@ -97,7 +98,7 @@ class DecompressingReader implements KeyValueReader {
 
   async *iterate(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValueRow> {
     for await (const row of this.#reader.iterate(withoutMark(range), options)) {
-      yield this.#plainRow(row);
+      yield options?.keepsCompressed === true ? this.#verifiedRow(row) : this.#plainRow(row);
       if (this.#needsPause()) await this.pause?.();
     }
   }
@@ -113,9 +114,22 @@ class DecompressingReader implements KeyValueReader {
     return value === row.value ? row : { key: row.key, value };
   }
 
+  #verifiedRow(row: KeyValueRow): KeyValueRow {
+    if (!this.hasMark(row.value)) return row;
+    const value = row.value.subarray(MARK_BYTES);
+    verifyCompressed(value);
+    this.#bytesSincePause += uncompressedLength(value);
+    return { key: row.key, value, isCompressed: true };
+  }
+
+  protected hasMark(value: Uint8Array): boolean {
+    if (value.length <= MARK_BYTES) return false;
+    for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.mark[i]) return false;
+    return true;
+  }
+
   #plain(value: Uint8Array): Uint8Array {
-    if (value.length <= MARK_BYTES) return value;
-    for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.mark[i]) return value;
+    if (!this.hasMark(value)) return value;
     const plain = decompress(value.subarray(MARK_BYTES));
     this.#bytesSincePause += plain.length;
     return plain;
@@ -149,6 +163,12 @@ class CompressingEngine extends DecompressingReader implements KeyValueEngine {
 
   get compresses(): boolean {
     return this.#mayCompress();
+  }
+
+  adoptCompressed(compressed: Uint8Array): Uint8Array | undefined {
+    // `write` looks only at large values, and a small one costs little either way.
+    if (!this.compresses || !isLarge(compressed)) return undefined;
+    return Buffer.concat([this.mark, compressed]);
   }
 
   snapshot(): KeyValueSnapshot {
@@ -185,11 +205,15 @@ class CompressingEngine extends DecompressingReader implements KeyValueEngine {
     this.#isMarkWritten = true;
     for (let i = 0; i < kinds.length; i++) {
       const [key, value] = [first[i] as Uint8Array, second[i] as Uint8Array];
-      if (kinds[i] === BATCH_PUT) batch.put(key, compress(value, this.mark) ?? value);
+      if (kinds[i] === BATCH_PUT) batch.put(key, this.#stored(value));
       else if (kinds[i] === BATCH_DELETE) batch.delete(key);
       else batch.deleteRange(key, value);
     }
     return batch;
+  }
+
+  #stored(value: Uint8Array): Uint8Array {
+    return this.hasMark(value) ? value : (compress(value, this.mark) ?? value);
   }
 }
 

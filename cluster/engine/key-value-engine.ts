@@ -11,6 +11,8 @@ export interface KeyRange {
 export interface KeyValueRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  /** The value is in the form of `compress`. Only `keepsCompressed` yields such rows. */
+  readonly isCompressed?: true;
 }
 
 /** Options of `scan` and `iterate`. */
@@ -26,6 +28,8 @@ export interface ScanOptions {
   readonly reverse?: boolean;
   /** Leaves every `value` empty, which saves reading the values. */
   readonly keysOnly?: boolean;
+  /** Lets `iterate` yield the values that are stored compressed as they are, after a check. */
+  readonly keepsCompressed?: boolean;
 }
 
 /**
@@ -75,6 +79,11 @@ export interface KeyValueEngine extends KeyValueReader {
   readonly directory?: string | undefined;
   /** True if large values are stored compressed. Images may then compress them too. */
   readonly compresses?: boolean;
+  /**
+   * Takes the result of `compress`, and returns a value for this engine's batches that stands for
+   * the original. It returns undefined if the engine needs the original.
+   */
+  adoptCompressed?(compressed: Uint8Array): Uint8Array | undefined;
   snapshot(): KeyValueSnapshot;
   /** True while writes wait for disk space. Reads continue meanwhile. */
   readonly isFull?: boolean;

@@ -80,6 +80,10 @@ class WatchedEngine extends WatchedReader<KeyValueEngine> implements KeyValueEng
     return this.inner.compresses === true;
   }
 
+  adoptCompressed(compressed: Uint8Array): Uint8Array | undefined {
+    return this.inner.adoptCompressed?.(compressed);
+  }
+
   snapshot(): KeyValueSnapshot {
     return new WatchedSnapshot(this.inner.snapshot(), this.fail);
   }

@@ -10,9 +10,10 @@
 import { assert } from "#base/assert";
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
+import { uncompressedLength } from "#base/compressed-header";
 import { decode, encode } from "#base/wire-codec";
-import { compress, decompress } from "#compression";
-import type { KeyValueEngine, KeyValueSnapshot } from "#engine";
+import { compress, decompress, verifyCompressed } from "#compression";
+import type { KeyValueEngine, KeyValueRow, KeyValueSnapshot } from "#engine";
 import { partitionRange, TABLES, tablePrefix } from "../keys.ts";
 import {
   INITIAL_METADATA,
@@ -38,15 +39,10 @@ const MORE_BYTES = 64;
 /** The length of the partition id at the start of every key, which an image leaves out. */
 const PARTITION_BYTES = 2;
 
-/** One row of an image; the key starts with the table. */
-interface ImageRow {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-}
-
 interface ReadBlock {
   readonly bytes: Uint8Array;
-  readonly rows: readonly ImageRow[];
+  /** Their keys start with the table. */
+  readonly rows: readonly KeyValueRow[];
 }
 
 /**
@@ -102,18 +98,20 @@ export class PartitionImage {
     yield { bytes: headOf(this.index), endsPart: false };
     let rowCount = 0;
     let kind: number = ROWS;
-    for await (const row of this.#snapshot.iterate(partitionRange(this.#partitionId))) {
-      const key = row.key.subarray(PARTITION_BYTES);
-      const endsPart = startsPart(key, key.length + row.value.length) && rowCount > 0;
-      // The metadata stays as it is, since `imageAfterLoss` rewrites it.
-      const compressed = this.#compresses && rowCount > 0 ? compress(row.value) : undefined;
+    const options = { keepsCompressed: this.#compresses };
+    for await (const stored of this.#snapshot.iterate(partitionRange(this.#partitionId), options)) {
+      const key = stored.key.subarray(PARTITION_BYTES);
+      const length = stored.isCompressed ? uncompressedLength(stored.value) : stored.value.length;
+      const endsPart = startsPart(key, key.length + length) && rowCount > 0;
+      // The metadata is never compressed, since `imageAfterLoss` rewrites it.
+      const compressed = this.#compresses && rowCount > 0 ? compressedValueOf(stored) : undefined;
       if (endsPart || writer.length >= BLOCK_BYTES || compressed !== undefined || kind !== ROWS) {
         yield { bytes: encodeImageBlock(kind, writer.written), endsPart };
         writer.cutTo(0);
       }
       kind = compressed === undefined ? ROWS : COMPRESSED_ROW;
       writer.writeBytes(key);
-      writer.writeBytes(compressed ?? row.value);
+      writer.writeBytes(compressed ?? plainValueOf(stored));
       rowCount++;
     }
     if (writer.length > 0) yield { bytes: encodeImageBlock(kind, writer.finish()), endsPart: true };
@@ -126,6 +124,14 @@ export class PartitionImage {
   }
 }
 
+function compressedValueOf({ value, isCompressed }: KeyValueRow): Uint8Array | undefined {
+  return isCompressed ? value : compress(value);
+}
+
+export function plainValueOf({ value, isCompressed }: KeyValueRow): Uint8Array {
+  return isCompressed ? decompress(value) : value;
+}
+
 /**
  * Verifies an image and passes it on as it arrives, holding only one block and one chunk.
  * @throws WireFormatError like `readImageRows`, before the damaged block is passed on
@@ -134,7 +140,7 @@ export async function* verifyImage(
   chunks: AsyncIterable<Uint8Array>,
   index: number,
 ): AsyncGenerator<Uint8Array> {
-  for await (const { bytes } of readImageRows(readImageBlocks(chunks), index)) yield bytes;
+  for await (const { bytes } of readVerifiedRows(chunks, index)) yield bytes;
 }
 
 /**
@@ -146,12 +152,20 @@ export async function countImageRows(
   index: number,
 ): Promise<number> {
   let count = 0;
-  for await (const { rows } of readImageRows(readImageBlocks(chunks), index)) count += rows.length;
+  for await (const { rows } of readVerifiedRows(chunks, index)) count += rows.length;
   return count;
 }
 
+async function* readVerifiedRows(chunks: AsyncIterable<Uint8Array>, index: number) {
+  for await (const block of readImageRows(readImageBlocks(chunks), index)) {
+    for (const { value, isCompressed } of block.rows) if (isCompressed) verifyCompressed(value);
+    yield block;
+  }
+}
+
 /**
- * Reads the rows of an image while it arrives; holds one block and one chunk.
+ * Reads the rows of an image while it arrives; holds one block and one chunk. Compressed values
+ * stay so: the image's writer has checked them, and their blocks have checksums.
  *
  * @throws WireFormatError when the image is damaged, ends early, or is of another index
  */
@@ -166,7 +180,7 @@ export async function* readImageRows(
     if ((last === 0) !== (kind === HEAD) || last === END) {
       throw new WireFormatError("The blocks of a partition image are out of order");
     }
-    const rows: ImageRow[] = [];
+    const rows: KeyValueRow[] = [];
     if (kind === HEAD) {
       checkHead(reader, index);
     } else if (kind === ROWS) {
@@ -174,7 +188,7 @@ export async function* readImageRows(
         rows.push({ key: reader.readBytes(), value: reader.readBytes() });
       }
     } else if (kind === COMPRESSED_ROW) {
-      rows.push({ key: reader.readBytes(), value: decompress(reader.readBytes()) });
+      rows.push({ key: reader.readBytes(), value: reader.readBytes(), isCompressed: true });
     } else if (kind !== END || reader.readVarint() !== rowCount) {
       throw new WireFormatError("A partition image has lost rows");
     }

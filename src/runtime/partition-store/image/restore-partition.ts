@@ -5,7 +5,7 @@ import { concat, partitionRange, scopeListKey, TABLES } from "../keys.ts";
 import { putPartitionMarker, readPartitionMarker } from "../metadata/marker.ts";
 import { partitionMetadataCodec } from "../metadata/partition-metadata.ts";
 import type { ImageBlock } from "./image-blocks.ts";
-import { readImageRows } from "./partition-image.ts";
+import { plainValueOf, readImageRows } from "./partition-image.ts";
 
 /** A restore writes batches of about this size. Each holds up the node's calls while it is read. */
 const BATCH_BYTES = 256 * 1024;
@@ -45,11 +45,14 @@ export async function restorePartition(
         [writing, batch] = [engine.write(batch), new WriteBatch()];
         writing.catch(() => undefined);
       }
-      for (const { key, value } of rows) {
+      for (const row of rows) {
         // Hold back the metadata row with the applied index. It is written last, with the partition
         // marker row that makes the restored rows valid.
-        if (key[0] === TABLES.facts) metadata = value;
-        else batch.put(concat(partition, key), value);
+        if (row.key[0] === TABLES.facts) metadata = plainValueOf(row);
+        else {
+          const adopted = row.isCompressed && engine.adoptCompressed?.(row.value);
+          batch.put(concat(partition, row.key), adopted ?? plainValueOf(row));
+        }
       }
     }
   } finally {

@@ -13,7 +13,7 @@ import protobuf from "protobufjs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { WireFormatError } from "#base/byte-reader";
 import { isCompressed, uncompressedLength } from "#base/compressed-header";
-import { compress, decompress, forgetFrames, precompress } from "#compression";
+import { compress, decompress, forgetFrames, precompress, verifyCompressed } from "#compression";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import { invoke, local } from "#fixtures/partition-commands";
 import { jsonBytes } from "#fixtures/real-work/records";
@@ -151,6 +151,8 @@ test("a malformed value is refused, and does not affect the next one", () => {
     whole.subarray(0, -9),
   ]) {
     expect(() => decompress(malformed)).toThrow(WireFormatError);
+    expect(() => verifyCompressed(malformed)).toThrow(WireFormatError);
+    verifyCompressed(whole);
     expect(plain.equals(decompress(whole))).toBe(true);
   }
 });
