@@ -42,16 +42,20 @@ export function sendOptions<Input>(options: ClientSendOptions<Input> & { readonl
  */
 function retryMs(time: Duration | number | undefined, name: string): number | undefined {
   if ((time ?? undefined) === undefined) return undefined;
-  if (isUnreadable(time)) {
-    warnOnce(`${name} ${NEEDS_DURATION}`);
-    // An ignored bound could let a step repeat without end.
-    return name === "maxRetryDuration" ? 0 : undefined;
-  }
-  return Math.min(Math.max(typeof time === "number" ? time : sumOfUnits(time), 0), RETRY_MS_MAX);
+  const ms = typeof time === "number" ? time : sumOfUnits(time);
+  const isWrong = isUnreadable(time);
+  if (isWrong) warnOnce(`${name} ${NEEDS_DURATION}`);
+  if (ms > 0 || (ms === 0 && !isWrong)) return Math.min(ms, RETRY_MS_MAX);
+  // An ignored bound, or a delay of zero, could let a step repeat without end.
+  return name === "maxRetryDuration" ? 0 : undefined;
 }
 
-export function withValidTimes<Options extends StepRetries>(options: Options): Options {
-  const valid = { ...options };
+export function withValidTimes<Options extends StepRetries & { serde?: unknown }>(
+  options: Options,
+): Options {
+  // The SDK also reads getters and inherited options, which a spread leaves out.
+  const { serde, maxRetryAttempts, retryIntervalFactor } = options;
+  const valid = { ...options, serde, maxRetryAttempts, retryIntervalFactor };
   for (const name of RETRY_TIMES) Reflect.set(valid, name, retryMs(options[name], name));
   return valid;
 }

@@ -58,7 +58,7 @@ const WAYS = {
 
 test.each(
   Object.entries(WAYS).flatMap(([name, way]) =>
-    [new Date(0), "30"].map((retryAfter) => ({ name, way, retryAfter })),
+    [new Date(0), "30", -5_000].map((retryAfter) => ({ name, way, retryAfter })),
   ),
 )("a $name ignores the retryAfter $retryAfter", async ({ way, retryAfter }) => {
   const post = () => {
@@ -82,7 +82,9 @@ test.each(
         [{ maxRetryDuration: "1h", initialRetryInterval: { minutes: 5 } }, 1],
         [{ maxRetryDuration: new Date(0) }, 1],
         [{ maxRetryDuration: { minutes: Number.NaN } }, 1],
+        [{ maxRetryDuration: { hours: 1, mins: 30 } }, 8],
         [{ initialRetryInterval: "30s" }, 5],
+        [{ initialRetryInterval: -5_000 }, 5],
         [{ maxRetryDuration: -5_000 }, 1],
         [{ maxRetryDuration: Infinity }, 8],
         [{ maxRetryDuration: { days: Infinity } }, 8],
@@ -100,6 +102,29 @@ test.each(
   const { state } = await play("kills", (context) => WAYS[way](context, post, options));
 
   expect([state, seen.length]).toEqual(["failed", runs]);
+});
+
+test("a run waits for the readable part of a retryAfter", async () => {
+  const post = () => {
+    seeSecond();
+    throw new stet.RetryableError("later", { retryAfter: { minutes: 2, secs: 5 } as never });
+  };
+
+  await play("three", (context) => context.run("a", post));
+
+  expect(seen).toEqual([0, 120, 240]);
+});
+
+test("a run takes the options that it inherits, as in the SDK", async () => {
+  const post = () => {
+    seeSecond();
+    throw new Error("down");
+  };
+  const options = Object.create({ maxRetryAttempts: 1 });
+
+  const { state } = await play("kills", (context) => context.run("a", post, options));
+
+  expect([state, seen]).toEqual(["failed", [0]]);
 });
 
 test.each<[string, (context: Context, time: never) => Promise<unknown>]>([
