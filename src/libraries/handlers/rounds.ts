@@ -11,7 +11,8 @@ import { catchingRejections } from "./rejections.ts";
 import type { SdkPromise } from "./sdk-internals.ts";
 
 const UNAWAITED =
-  "has ended before a step began. Await each step, and use Promise.all with map, not forEach";
+  "has ended before all of its steps. Unless they have lost a race, await them: " +
+  "use Promise.all with map, not forEach";
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 type Awaitable = Promise<unknown> & SdkPromise;
@@ -62,9 +63,9 @@ export class Rounds implements LoopOwner {
   isInOperation = false;
   /** Counts the cancellations that the handler has got. */
   cancellations = 0;
-  /** Counts the steps that the handler has made. */
-  madeCount = 0;
-  /** Counts those that have begun. */
+  /** These tasks have been made, and never awaited. */
+  readonly unawaited = new Set<Task>();
+  /** Counts the steps that the handler has begun. */
   stepCount = 0;
   readonly #context: Context;
   #collected: Task[] = [];
@@ -92,8 +93,8 @@ export class Rounds implements LoopOwner {
         isOwn: () => this.loop.action === undefined,
         warn: (error) => this.loop.log("A branch has failed unnoticed", error),
       });
-      if (this.madeCount > this.stepCount)
-        warnOnce(`${this.#context.request().target} ${UNAWAITED}`);
+      const open = [...this.#collected, ...this.#waiting];
+      if (open.some(({ isStep, isReported }) => isStep && !isReported)) this.#warnOfUnawaited();
       return result;
     } catch (error) {
       if (!isFinal(error)) retried = new Error("The handler has failed");
@@ -106,7 +107,8 @@ export class Rounds implements LoopOwner {
 
   /** Adds a task to the next round. */
   start(task: Task): Promise<unknown> {
-    if (this.#onQuiet === undefined && this.loop.admits()) this.#collected.push(task);
+    if (this.#onQuiet !== undefined) this.#warnOfUnawaited();
+    else if (this.loop.admits()) this.#collected.push(task);
     return task.result.promise;
   }
 
@@ -136,6 +138,12 @@ export class Rounds implements LoopOwner {
       task.isCancelled = true;
       this.#resume(task, { error });
     }
+  }
+
+  /** Nothing tells a forgotten branch from the loser of a race, so this refuses neither. */
+  #warnOfUnawaited(): void {
+    const { service, handler } = this.#context.request().target;
+    warnOnce(`${service}/${handler} ${UNAWAITED}`);
   }
 
   #limit(task: Task, timeout: Duration | number): void {
@@ -222,6 +230,7 @@ export class Rounds implements LoopOwner {
   #finishSteps(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onQuiet = resolve;
+    if (this.unawaited.size > 0) this.#warnOfUnawaited();
     const finishes = ({ isStep, isReported, isCancelled, round }: Task) =>
       isStep && !isReported && (isCancelled || round?.hasReported === true);
     const hasToWait = this.#waiting.values().some(finishes);

@@ -22,13 +22,13 @@ export class Scheduler {
 
   /** Returns a promise that starts the operation when it is awaited, as the SDK's `run` does. */
   schedule<T>(operation: Operation<T>): Promise<T> {
-    return lazy(() => this.#start<T>(new Task(operation, false), "An approval or a read"));
+    const task = new Task(operation, false);
+    return this.#whenAwaited(task, () => this.#start<T>(task, "An approval or a read"));
   }
 
   step<T>(operation: Operation<unknown>, { timeout }: Timed = {}): Promise<T> {
     const task = new Task(operation, true, timeout);
-    if (this.rounds) this.rounds.madeCount++;
-    return lazy(async () => {
+    return this.#whenAwaited(task, async () => {
       const ms = timeout === undefined ? 0 : durationMs(timeout ?? Number.NaN);
       if (ms >= 0 && Number.isFinite(ms)) return this.#start(task, "A step");
       throw new TypeError("A step has no valid timeout. Give it a time such as { seconds: 5 }");
@@ -58,6 +58,14 @@ export class Scheduler {
       throw new UseInStepError(`${use} cannot be used inside a step. ${remedy}`);
     }
     this.requireGoing();
+  }
+
+  #whenAwaited<T>(task: Task, start: () => Promise<T>): Promise<T> {
+    this.rounds?.unawaited.add(task);
+    return lazy(() => {
+      this.rounds?.unawaited.delete(task);
+      return start();
+    });
   }
 
   async #start<T>(task: Task, use: string): Promise<T> {

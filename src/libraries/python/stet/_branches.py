@@ -7,7 +7,6 @@ serdes have no mark, so all such steps also get a warning.
 """
 
 import contextvars
-import logging
 import re
 import zlib
 from collections import Counter
@@ -17,15 +16,14 @@ from typing import Any
 
 from restate.serde import Serde
 
+from ._warnings import warn_once
+
 #: A mark is a carriage return and the number's binary digits, as spaces and tabs.
 _MARK = re.compile(rb"\r([ \t]{32})")
 _MARK_BYTES = 33
 #: The SDK writes None as no bytes. Blanks alone are no JSON, so a mark follows this.
 _NO_RESULT = b"null\n"
 _REMEDY = "Give each step a name of its own, or move those awaits into steps"
-_WARNINGS_MAX = 100
-_warned: set[str] = set()
-_logger = logging.getLogger("stet.loop")
 
 
 @dataclass
@@ -51,14 +49,11 @@ class Branches:
         """Warns of a second step of a name after a foreign await, once in a process."""
         is_twin = self.has_strayed and name in self.names
         self.names.add(name)
-        if is_twin and name not in _warned and len(_warned) < _WARNINGS_MAX:
-            _warned.add(name)
-            _logger.warning(
-                '%s: Two steps "%s" are in a handler that awaits timers, requests or the like. If '
-                "those decide their order, a replay can swap their results. %s",
+        if is_twin:
+            warn_once(
                 self.id,
-                name,
-                _REMEDY,
+                f'Two steps "{name}" are in a handler that awaits timers, requests or the like. '
+                f"If those decide their order, a replay can swap their results. {_REMEDY}",
             )
 
     def note(self, name: str, number: int, recorded: int) -> None:

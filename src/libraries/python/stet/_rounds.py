@@ -19,6 +19,7 @@ from ._abort import interrupt
 from ._loop import Loop, Wait
 from ._operation import AbandonedError, Operation, StepTimeoutError, cancellation
 from ._sdk_internals import handle_of, has_result
+from ._warnings import warn_once
 
 T = TypeVar("T")
 
@@ -108,6 +109,8 @@ class Rounds:
             if error is not None and terminal_cause(error) is None:
                 loop.stop(None)
             if not loop.is_halted:
+                if error is None:
+                    self._warn_of_open_steps(*self._collected, *self._active)
                 await _first_of(self._finish_steps(), loop.closed)
             if loop.is_halted:
                 await _first_of(loop.closed)
@@ -122,7 +125,9 @@ class Rounds:
 
     async def run(self, task: Task) -> Any:
         """Adds a task to the next round, and waits for its report."""
-        if self._quiet is None and self.loop.admits():
+        if self._quiet is not None:
+            self._warn_of_open_steps(task)
+        elif self.loop.admits():
             self._collected.append(task)
 
         def on_cancel(is_repeated: bool) -> None:
@@ -161,6 +166,17 @@ class Rounds:
         for task in tasks:
             task.is_cancelled = True
             self._resume(task, _Outcome(error=cancellation()))
+
+    def _warn_of_open_steps(self, *tasks: Task) -> None:
+        """Nothing tells a forgotten task from the loser of a race, so this refuses neither."""
+        for task in tasks:
+            if task.name is not None and not task.is_reported and not task.result.cancelled():
+                warn_once(
+                    self._context.request().id,
+                    f'The handler has ended before its step "{task.name}". Unless that has lost a '
+                    "race, await its task, as with asyncio.gather",
+                )
+                return
 
     def _stop_cancelled(self) -> bool:
         tasks = [it for it in self._active if it.result.cancelled() and not it.is_reported]
