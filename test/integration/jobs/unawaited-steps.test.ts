@@ -47,7 +47,8 @@ const handlers = {
     await context.sleep(1);
     await later;
   },
-  timesOut: (context: Context) => context.step("a", never, { timeout: 1 }).catch(() => "late"),
+  timesOut: (context: Context) =>
+    context.step("a", never, { timeout: { milliseconds: 1 } }).catch(() => "late"),
 };
 const mails = stet.service({ name: "Mails", scope: "none", handlers });
 const forgets = handlers.forgets;
