@@ -2,18 +2,22 @@
  * Lets health say why a node cannot start on its store. Such a node sends no report, since one
  * without replicas would tell the others that it has none.
  */
-import type { Condition, ConditionCode } from "#base/conditions";
+import type { ClusterConditionCode } from "#base/condition-table";
+import type { Condition } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#transport";
 
 const SERVICE = "cluster.store-conditions";
-const CODES: readonly string[] = ["STORE_DAMAGED", "STORE_REBUILDING"] satisfies ConditionCode[];
+const CODES = new Set<string>([
+  "STORE_DAMAGED",
+  "STORE_REBUILDING",
+] satisfies ClusterConditionCode[]);
 /** The status has waited for this node's report already. */
 const TIMEOUT_MS = 500;
 
 export function serveStoreConditions(calls: NodeCalls, list: () => readonly Condition[]): void {
   calls.register(SERVICE, async () =>
-    encodeJson(list().filter(({ code }) => CODES.includes(code))),
+    encodeJson(list().filter(({ code }) => CODES.has(code))),
   );
 }
 

@@ -5,6 +5,8 @@ import type { KeyRange, KeyValueReader, KeyValueRow } from "#engine";
 import { partitionRange } from "#runtime/partition-store/index";
 import type { LeaderQuery, PartitionQueryRequest } from "./leader-query.ts";
 
+type Row = Pick<KeyValueRow, "key" | "value">;
+
 /** A request for the rows in a key range. */
 export interface RowsRequest extends PartitionQueryRequest, KeyRange {
   readonly rowsMax: number;
@@ -17,7 +19,7 @@ export interface RowsRequest extends PartitionQueryRequest, KeyRange {
 
 /** Rows in key order. */
 export interface RowsPage {
-  readonly rows: readonly KeyValueRow[];
+  readonly rows: readonly Row[];
   /** True if the range has no more rows. */
   readonly isLast: boolean;
   /** Id of the node that read the rows. */
@@ -39,7 +41,7 @@ export const ROWS_QUERY: LeaderQuery<RowsRequest, RowsPage> = {
     flushedNode: field(5, uint),
   }),
   answer: message<RowsPage>({
-    rows: repeated(1, message<KeyValueRow>({ key: field(1, bytes), value: field(2, bytes) })),
+    rows: repeated(1, message<Row>({ key: field(1, bytes), value: field(2, bytes) })),
     isLast: field(2, bool),
     node: field(3, uint),
   }),
