@@ -96,9 +96,11 @@ class DecompressingReader implements KeyValueReader {
     return rows;
   }
 
-  async *iterate(range: KeyRange, options?: ScanOptions): AsyncGenerator<KeyValueRow> {
+  async *iterate(range: KeyRange, given: ScanOptions = {}): AsyncGenerator<KeyValueRow> {
+    // A snapshot of RocksDB bounds its memory only in an iteration without options.
+    const { keepsCompressed, ...options } = given;
     for await (const row of this.#reader.iterate(withoutMark(range), options)) {
-      yield options?.keepsCompressed === true ? this.#verifiedRow(row) : this.#plainRow(row);
+      yield keepsCompressed === true ? this.#verifiedRow(row) : this.#plainRow(row);
       if (this.#needsPause()) await this.pause?.();
     }
   }

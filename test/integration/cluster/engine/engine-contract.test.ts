@@ -229,6 +229,11 @@ test("a walk through large rows holds few of them at a time, and misses none", a
   const seen: string[] = [];
 
   for await (const { key } of snapshot.iterate(range("k", "l"))) seen.push(`${text(key)}`);
+  // An image reads with this option.
+  for (const keepsCompressed of [true, false]) {
+    const rows = await Array.fromAsync(snapshot.iterate(range("k", "l"), { keepsCompressed }));
+    expect(rows).toHaveLength(names.length);
+  }
 
   const page = await engine.scan(range("k", "l"), { bytesMax: valueBytes });
   const walked: string[] = [];
