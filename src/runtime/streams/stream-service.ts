@@ -39,6 +39,9 @@ import {
 } from "./split-character.ts";
 import { StreamWriteQueue } from "./write-queue.ts";
 
+/** A failover takes longer than this, so no later attempt can have begun meanwhile. */
+const BEGIN_ANSWER_MS_MAX = 1_000;
+
 export interface StreamReadOptions {
   readonly address: StreamAddress;
   readonly from: StreamOffset | "start" | "now";
@@ -147,9 +150,15 @@ export class StreamService {
   }
 
   /** Begins a draft. A success without one means that a later attempt has begun its own. */
-  begin(address: StreamAddress, writer: string, attemptMs?: number): Promise<StreamOutcome> {
-    const isOrdered = formatAllows(this.#options.format(), "ordered-drafts");
-    return this.write(address, { kind: "begin", writer, ...(isOrdered && { attemptMs }) });
+  async begin(address: StreamAddress, writer: string, attemptMs?: number): Promise<StreamOutcome> {
+    const { clock, format } = this.#options;
+    const isOrdered = attemptMs !== undefined && formatAllows(format(), "ordered-drafts");
+    const write = { kind: "begin", writer, ...(isOrdered && { attemptMs }) } as const;
+    const askedMs = clock.monotonicMs();
+    const outcome = await this.write(address, write);
+    // A node that was cut off gets the remembered answer, though a later attempt may run by now.
+    const isStale = isOrdered && clock.monotonicMs() - askedMs > BEGIN_ANSWER_MS_MAX;
+    return isStale ? this.write(address, write) : outcome;
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */

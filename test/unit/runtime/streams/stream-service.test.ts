@@ -3,7 +3,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { ServerError } from "#core/errors/index";
 import type { StreamBatch, StreamWrite } from "#core/model/index";
 import { TestPartition } from "#fixtures/partition";
-import { appendOf, BOUNDS, batchOf, CHAT, createOf } from "#fixtures/stream-commands";
+import { appendOf, BOUNDS, batchOf, CHAT, createOf, openOf } from "#fixtures/stream-commands";
 import { StreamPartition } from "#fixtures/stream-partition";
 import { requireFormatForRequest } from "#runtime/partition/rpc/request-kinds";
 import { StreamService, type StreamServiceOptions } from "#runtime/streams/stream-service";
@@ -98,6 +98,35 @@ test("a node refuses more bytes than may wait, and takes them again afterwards",
 
   expect(outcomes).toEqual([...Array(4).fill("done"), "TOO_MANY_REQUESTS"]);
   expect(await writeAll(service, [large])).toEqual(["done"]);
+});
+
+test.each([
+  { waitedMs: 1_000, isOvertaken: false, writes: 1, hasDraft: true },
+  { waitedMs: 18_000, isOvertaken: false, writes: 2, hasDraft: true },
+  { waitedMs: 18_000, isOvertaken: true, writes: 2, hasDraft: false },
+])("a begin whose answer takes $waitedMs ms has a draft: $hasDraft", async (row) => {
+  await streams.call("a", openOf("w"));
+  const attemptMs = streams.partition.nowMs - 10;
+  let nowMs = 0;
+  const request = async (_id: unknown, { writes, number, sender }: StreamBatch) => {
+    const outcomes = await streams.batch([writes[0]?.write as StreamWrite], number, sender);
+    if (sizes.push(writes.length) === 1) nowMs += row.waitedMs;
+    if (row.isOvertaken && sizes.length === 1)
+      await streams.write({ kind: "begin", writer: "w", attemptMs: attemptMs + 1 });
+    return { kind: "streams-written", outcomes };
+  };
+  const service = serviceOf({
+    host: { request, partitionOf: () => 0 } as unknown as StreamServiceOptions["host"],
+    clock: { nowMs: () => 0, monotonicMs: () => nowMs },
+    format: () => 8,
+  });
+
+  const outcome = await service.begin(CHAT, "w", attemptMs);
+
+  const open = (await streams.head())?.writer?.draft?.id;
+  expect(outcome).toMatchObject({ kind: "done" });
+  expect(Object(outcome).draft).toBe(row.hasDraft ? open : undefined);
+  expect([sizes.length, await streams.values("all")]).toEqual([row.writes, []]);
 });
 
 test("a reader that waits for an append sets one watch, and leaves no timer", async () => {
