@@ -16,9 +16,7 @@ const CODES = new Set<string>([
 const TIMEOUT_MS = 500;
 
 export function serveStoreConditions(calls: NodeCalls, list: () => readonly Condition[]): void {
-  calls.register(SERVICE, async () =>
-    encodeJson(list().filter(({ code }) => CODES.has(code))),
-  );
+  calls.register(SERVICE, async () => encodeJson(list().filter(({ code }) => CODES.has(code))));
 }
 
 /** Returns undefined if the node does not answer, as those before 0.7.0 do not. */

@@ -32,9 +32,10 @@ export function warnOfUnknown(options: object | undefined, owner: string, known:
   }
 }
 
-export function warnOnce(text: string, log = warn): void {
-  if (warned.has(text) || warned.size >= WARNINGS_MAX) return;
-  warned.add(text);
+/** @param seen a kind of warning with its own set cannot use up the places of the others */
+export function warnOnce(text: string, log = warn, seen = warned): void {
+  if (seen.has(text) || seen.size >= WARNINGS_MAX) return;
+  seen.add(text);
   log(text);
 }
 

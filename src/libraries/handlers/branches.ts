@@ -20,6 +20,7 @@ import {
 import type { Loop } from "./loop.ts";
 
 const REMEDY = "Give each step a name of its own, or move those awaits into steps";
+const warned = new Set<string>();
 
 /** Watches one step. Each method throws, after it has failed the attempt, if steps have swapped. */
 export interface Watch {
@@ -119,6 +120,7 @@ export class Branches {
       `Two steps "${name}" are in a handler that awaits timers, requests or the like. If those ` +
         `decide their order, a replay can swap their results. ${REMEDY}`,
       (text) => this.#loop.log(text),
+      warned,
     );
   }
 

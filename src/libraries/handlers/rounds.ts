@@ -11,8 +11,8 @@ import { catchingRejections } from "./rejections.ts";
 import type { SdkPromise } from "./sdk-internals.ts";
 
 const UNAWAITED =
-  "has ended before all of its steps. Unless they have lost a race, await them: " +
-  "use Promise.all with map, not forEach";
+  "has ended before all of its steps. Unless a race or an error has left them behind, " +
+  "await them: use map, not forEach";
 
 type Outcome = { readonly value: unknown } | { readonly error: unknown };
 type Awaitable = Promise<unknown> & SdkPromise;

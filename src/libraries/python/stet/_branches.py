@@ -52,8 +52,9 @@ class Branches:
         if is_twin:
             warn_once(
                 self.id,
-                f'Two steps "{name}" are in a handler that awaits timers, requests or the like. '
-                f"If those decide their order, a replay can swap their results. {_REMEDY}",
+                'Two steps "%s" are in a handler that awaits timers, requests or the like. If '
+                f"those decide their order, a replay can swap their results. {_REMEDY}",
+                name,
             )
 
     def note(self, name: str, number: int, recorded: int) -> None:

@@ -173,8 +173,9 @@ class Rounds:
             if task.name is not None and not task.is_reported and not task.result.cancelled():
                 warn_once(
                     self._context.request().id,
-                    f'The handler has ended before its step "{task.name}". Unless that has lost a '
-                    "race, await its task, as with asyncio.gather",
+                    'The handler has ended before its step "%s". Unless a race or an error has '
+                    "left that behind, await its task",
+                    task.name,
                 )
                 return
 

@@ -1,14 +1,17 @@
 """Warns of a mistake in a handler's code, which each of its calls would repeat."""
 
 import logging
+from collections import defaultdict
 
-#: Steps may have names from data.
-_WARNINGS_MAX = 100
-_warned: set[str] = set()
+#: Steps may have names from data, so each text has a bound on its names.
+_NAMES_MAX = 100
+_warned: defaultdict[str, set[str]] = defaultdict(set)
 _logger = logging.getLogger("stet.loop")
 
 
-def warn_once(invocation_id: str, text: str) -> None:
-    if text not in _warned and len(_warned) < _WARNINGS_MAX:
-        _warned.add(text)
-        _logger.warning("%s: %s", invocation_id, text)
+def warn_once(invocation_id: str, text: str, step: str) -> None:
+    """Logs the text with the step's name in the place of `%s`."""
+    names = _warned[text]
+    if step not in names and len(names) < _NAMES_MAX:
+        names.add(step)
+        _logger.warning("%s: %s", invocation_id, text % step)
