@@ -13,6 +13,8 @@ import {
 } from "../partition-rows.ts";
 import { renderTable } from "../table.ts";
 
+const VERIFY_ROUNDS_MAX = 3;
+
 /** Creates a command that takes an optional list of partition ids. */
 export function commandWithPartitionIds(name: string, description: string): Command {
   return operatorCommand(name, description).argument(
@@ -70,26 +72,37 @@ export async function verifyPartitions(
   cluster: ClusterClient,
   ids: readonly number[],
 ): Promise<readonly VerifiedPartition[]> {
-  const { nodes } = await cluster.call("nodes.list");
-  const { partitions } = await cluster.call("partitions.list");
-  const selected = selectPartitionsById(partitions, ids);
-  const partitionIds = selected.map(({ partitionId }) => partitionId);
+  const list = async (some: readonly number[]) =>
+    selectPartitionsById((await cluster.call("partitions.list")).partitions, some);
+  const selected = await list(ids);
   const verified = new Map<number, VerifiedPartition>();
-  const alive = nodes.filter(({ isAlive }) => isAlive);
-  await Promise.all(
-    alive.map(async (node) => {
-      const reply = await cluster
-        .call<VerifyPartitionsReply>("partitions.verify", { partitionIds }, node)
-        .catch(() => ({ partitions: [] }));
-      for (const row of reply.partitions) verified.set(row.partitionId, row);
-    }),
-  );
+  // Stet moves leaders by itself, as after a node's return, and a move ends a comparison.
+  for (let [open, round] = [selected, 1]; open.length > 0; round++) {
+    const terms = new Map(open.map(({ partitionId, term }) => [partitionId, term]));
+    for (const row of await askLeaders(cluster, [...terms.keys()]))
+      verified.set(row.partitionId, row);
+    const missing = [...terms.keys()].filter((id) => !verified.has(id));
+    if (missing.length === 0 || round === VERIFY_ROUNDS_MAX) break;
+    open = (await list(missing)).filter(({ partitionId, term }) => term !== terms.get(partitionId));
+  }
   return selected.map(({ partitionId, replicas }): VerifiedPartition => {
     const row = verified.get(partitionId) ?? { partitionId, kind: "unknown" };
     // A leader of 0.5.0 says `equal` however few replicas have given a digest.
     const isShort = row.kind === "equal" && (row.count ?? 0) < replicas.length;
     return isShort ? { ...row, kind: "incomplete" } : row;
   });
+}
+
+async function askLeaders(cluster: ClusterClient, partitionIds: readonly number[]) {
+  const { nodes } = await cluster.call("nodes.list");
+  const replies = nodes
+    .filter(({ isAlive }) => isAlive)
+    .map((node) =>
+      cluster
+        .call<VerifyPartitionsReply>("partitions.verify", { partitionIds }, node)
+        .catch(() => ({ partitions: [] })),
+    );
+  return (await Promise.all(replies)).flatMap(({ partitions }) => partitions);
 }
 
 function renderVerified(partitions: readonly VerifiedPartition[]): string {
