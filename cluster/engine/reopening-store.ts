@@ -4,6 +4,9 @@ import type { KeyRange, KeyValueRow, ReadOnlyStore, ScanOptions } from "./key-va
 const MISSING_BLOB = /\.blob: No such file/;
 /** A file that is still missing after this many new views is lost, and not just rewritten. */
 const REOPENINGS_MAX = 3;
+const MISSING_FILE = /\d\.(log|sst|blob)\b.*No such file|No such file.*\d\.(log|sst|blob)\b/;
+/** On busy cores, an open takes about as long as the owner needs to fill its next file. */
+const OPEN_ATTEMPTS_MAX = 10;
 
 interface View {
   readonly store: Promise<ReadOnlyStore>;
@@ -89,6 +92,17 @@ export class ReopeningStore implements ReadOnlyStore {
     this.#view = { store: this.#open(), readers: 0 };
     // The next read gets a failure to open, which must not count as unhandled until then.
     this.#view.store.catch(() => undefined);
+  }
+}
+
+/** An open lists the files first, and a flush or a compaction may delete one before it is read. */
+export async function openDespiteDeletions<T>(open: () => Promise<T>): Promise<T> {
+  for (let count = 1; ; count++) {
+    try {
+      return await open();
+    } catch (error) {
+      if (count === OPEN_ATTEMPTS_MAX || !MISSING_FILE.test(errorMessage(error))) throw error;
+    }
   }
 }
 

@@ -18,7 +18,7 @@ import {
   type ScanOptions,
 } from "./key-value-engine.ts";
 import { loadRocksDbBinding } from "./native-binding.ts";
-import { ReopeningStore } from "./reopening-store.ts";
+import { openDespiteDeletions, ReopeningStore } from "./reopening-store.ts";
 import { BATCH_DELETE, BATCH_PUT, type WriteBatch } from "./write-batch.ts";
 
 /** Memory and table settings. All other settings keep the defaults of the RocksDB binding. */
@@ -184,11 +184,12 @@ function loadRocksDb(): NativeClass {
  * later writes too.
  */
 export async function openRocksDbReader(directory: string): Promise<ReadOnlyStore> {
-  const open = async () => {
-    const session = new (loadRocksDb())(directory, READER_OPTIONS);
-    await session.ready();
-    return withDecompression(new RocksDbReader(session), nextTurn);
-  };
+  const open = () =>
+    openDespiteDeletions(async () => {
+      const session = new (loadRocksDb())(directory, READER_OPTIONS);
+      await session.ready();
+      return withDecompression(new RocksDbReader(session), nextTurn);
+    });
   return new ReopeningStore(await open(), open);
 }
 

@@ -5,7 +5,7 @@ import { openRocksDbReader } from "#engine";
 import { PartitionTables } from "#runtime/partition-store/index";
 import { poll } from "../harness.ts";
 import type { Report } from "./report.ts";
-import { insist, PARTITIONS, type Site } from "./site.ts";
+import { PARTITIONS, type Site } from "./site.ts";
 import { bearer } from "./tokens.ts";
 
 const ADMIN = ["--admin", "http://stet:9070"];
@@ -33,8 +33,7 @@ export async function readSleeps({ cluster }: Site) {
   const ended = new Set<string>();
   const stores = cluster.nodes.map(({ process }) => join(process.folder, "data/**/db"));
   for (const folder of new Set(globSync(stores))) {
-    // A compaction may delete a file while the store opens.
-    const reader = await insist(() => openRocksDbReader(folder));
+    const reader = await openRocksDbReader(folder);
     for (let partition = 0; partition < PARTITIONS; partition++) {
       const tables = new PartitionTables(reader, partition);
       for (const timer of await tables.timers(undefined, TIMERS_MAX)) {

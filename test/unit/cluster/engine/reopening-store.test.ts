@@ -7,7 +7,10 @@ import {
   type ScanOptions,
   WriteBatch,
 } from "#engine";
-import { ReopeningStore } from "../../../../cluster/engine/reopening-store.ts";
+import {
+  openDespiteDeletions,
+  ReopeningStore,
+} from "../../../../cluster/engine/reopening-store.ts";
 import { stub } from "../../stub.ts";
 
 const MISSING = new Error("000009.blob: No such file or directory");
@@ -83,4 +86,20 @@ test("a failure to reopen fails the read, but not the closing", async () => {
 
   await expect(store.get(KEY)).rejects.toThrow("EMFILE");
   await expect(store.close()).resolves.toBeUndefined();
+});
+
+test.each([
+  ["while stat a file for size: /data/db/000136.log: No such file or directory", 9, 10, "open"],
+  ["No such file or directory: While open a file for random read: /db/000041.sst", 1, 2, "open"],
+  ["while stat a file for size: /data/db/000136.log: No such file or directory", 10, 10, "failed"],
+  ["While opening a file for sequentially reading: /db/CURRENT: No such file", 1, 1, "failed"],
+  ["block checksum mismatch in /data/db/000028.sst", 1, 1, "failed"],
+])("an open that meets %s %i times is made %i times", async (text, failures, count, outcome) => {
+  const open = vi.fn(async () => {
+    if (open.mock.calls.length <= failures) throw new Error(text);
+    return "open";
+  });
+
+  expect(await openDespiteDeletions(open).catch(() => "failed")).toBe(outcome);
+  expect(open).toHaveBeenCalledTimes(count);
 });
