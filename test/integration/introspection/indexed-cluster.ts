@@ -77,6 +77,7 @@ export class IndexedCluster {
       SqlIndexSource,
       "isLarge" | "lookMs" | "memoryRowsMax" | "searchesPayloads" | "bytesMax"
     > = {},
+    limits: { readonly queryTimeoutMs?: number } = {},
   ): Introspection {
     const { host } = this.cluster.node(nodeId);
     const opened = createIntrospection({
@@ -84,6 +85,7 @@ export class IndexedCluster {
       sqlIndex: hasSqlIndex ? { feed: host.feed, folder, ...more } : undefined,
       schema: () => snapshotOf([]),
       rules: () => EMPTY_RULES,
+      ...limits,
       serverVersion: "1.8.1",
       logger: SILENT_LOGGER,
       workerUrl: BUILT_WORKER,

@@ -1,4 +1,5 @@
 // The index on nodes that do not lead: followers, and those without a replica.
+import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import { COMMAND_TYPES } from "#core/model/index";
@@ -72,6 +73,22 @@ test("a row that arrives during the build is there once, though a leader was awa
   const twice = "SELECT id FROM sys_invocation GROUP BY id HAVING count(*) > 1";
   const index = life.open(3, true);
   expect(await rowsOf(index, twice)).toEqual([]);
+  expect(await rowsOf(index, "SELECT id FROM sys_invocation")).toContainEqual({ id: ID });
+});
+
+test("a query outlasts its timeout while the rows of another node keep arriving", async () => {
+  const queryTimeoutMs = 15_000;
+  life = await IndexedCluster.start();
+  await life.send(ID, "hold");
+  const { feed } = life.cluster.node(3).host;
+  const tellAll = feed.sendNextRows.bind(feed);
+  const endMs = performance.now() + queryTimeoutMs + 2_000;
+  vi.spyOn(feed, "sendNextRows").mockImplementation(async (partitionId) =>
+    performance.now() < endMs ? sleep(200, false) : tellAll(partitionId),
+  );
+
+  const index = life.open(3, true, undefined, {}, { queryTimeoutMs });
+
   expect(await rowsOf(index, "SELECT id FROM sys_invocation")).toContainEqual({ id: ID });
 });
 

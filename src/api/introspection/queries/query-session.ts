@@ -10,7 +10,7 @@ import { encodeRows } from "../results/encode-rows.ts";
 import { type RowChunk, splitEngineChunk } from "../results/row-chunk.ts";
 import { selectFromSqlIndex } from "../sql-index/index-columns.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
-import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
+import type { SqlIndex } from "../sql-index/sql-index.ts";
 import { type Cell, hasServiceAndKey } from "../table.ts";
 import { isCacheableJournalScan } from "./journal-cache.ts";
 import { unpackJournalPage } from "./journal-page.ts";
@@ -258,11 +258,13 @@ export class QuerySession {
    */
   async #awaitIndex<T>(waiting: Promise<T>): Promise<T> {
     const queryId = this.#queryId;
-    let reportedRows = 0;
+    const firstPage = this.#sqlIndex?.pageCount;
+    let reportedPage = firstPage;
     const timer = setInterval(() => {
-      const { state, part, rows } = this.#sqlIndex?.progress ?? IDLE;
-      if (state !== "building" || rows === reportedRows) return;
-      reportedRows = rows;
+      // An index that is ready also reads again, as when a partition has moved.
+      if (this.#sqlIndex === undefined || this.#sqlIndex.pageCount === reportedPage) return;
+      reportedPage = this.#sqlIndex.pageCount;
+      const { part, rows } = this.#sqlIndex.progress;
       const indexed = { part, rows: this.#view.limits === undefined ? rows : undefined };
       this.#send({ kind: "indexing", queryId, indexed });
     }, REPORT_MS);
@@ -270,7 +272,7 @@ export class QuerySession {
       return await this.#watchdog.except(waiting);
     } finally {
       clearInterval(timer);
-      if (reportedRows > 0) this.#send({ kind: "indexing", queryId, indexed: undefined });
+      if (reportedPage !== firstPage) this.#send({ kind: "indexing", queryId, indexed: undefined });
     }
   }
 
@@ -431,8 +433,6 @@ async function begun(rows: AsyncGenerator<RowChunk>): Promise<AsyncGenerator<Row
 function failureOf({ failure }: ScanMessage & { readonly kind: "scan-failed" }): QueryError {
   return new QueryError(failure.code, failure.message);
 }
-
-const IDLE: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
 
 /**
  * Removes the excerpt of the translated SQL that DuckDB appends to an error message. Clients do not

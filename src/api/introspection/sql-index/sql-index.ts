@@ -50,7 +50,7 @@ export interface SqlIndexOptions {
 }
 
 /** The state of the index, and the progress of its build. */
-export interface SqlIndexProgress {
+interface SqlIndexProgress {
   readonly state: "off" | "building" | "ready";
   /** The fraction of the partitions that have been read, from 0 to 1. */
   readonly part: number;
@@ -155,6 +155,8 @@ export class SqlIndex {
   #trimTimer: NodeJS.Timeout | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
   progress: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
+  /** Grows while partitions are read, from this node's store or from another node. */
+  pageCount = 0;
   /** The rows that lists show during a first build. Undefined at other times. */
   newest: NewestRows | undefined;
   /** Prepares an error for rows that stay in memory. */
@@ -401,6 +403,7 @@ export class SqlIndex {
   async #fetchPartition(store: SqlIndexStore, partitionId: number, result: ReadResult) {
     for (let isWhole = false; !isWhole;) {
       ({ isWhole } = await this.#request({ ask: "tell-all", partitionId }));
+      this.pageCount++;
       await this.#mergeWhileReading(store, result);
     }
   }
@@ -452,6 +455,7 @@ export class SqlIndex {
 
   async #endTurn(): Promise<void> {
     this.progress = { ...this.progress, rows: this.progress.rows + TURN_ROWS };
+    this.pageCount++;
     this.#requireMemoryFor(this.progress.rows);
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#others;
