@@ -11,7 +11,7 @@ const LOST_MS_MAX = 600_000;
 const WORKERS_MAX = 1_000;
 const NAME_LENGTH_MAX = 100;
 /** This is below the rate of a sick worker, which falls under that before each try. */
-const FAILING_RATE = 0.15;
+const FAILING_RATE = 0.1;
 
 /** A worker through which calls could go now, or which finishes its last ones. */
 export interface PresentWorker {

@@ -13,8 +13,10 @@ import { hideSignedTokens, shortenText } from "#core/model/index";
 const SLOW_START_MS = 10_000;
 /** The weight of the latest outcome in a worker's failure rate. */
 const OUTCOME_WEIGHT_MIN = 0.25;
-/** Without calls, a failure rate halves in this time, so a sick worker is tried after 29 s. */
-const FAILURE_HALF_LIFE_MS = 18_000;
+/** A failure after a failure weighs more, since each node finds a sick worker by its own calls. */
+const REPEATED_FAILURE_WEIGHT = 0.75;
+/** Without calls, a failure rate halves in this time, so that the worker is tried again. */
+const FAILURE_HALF_LIFE_MS = 15_000;
 /** A failure rate of one in this many weighs as much as the usual load. */
 const FAILURE_PENALTY = 3;
 const FAILURE_RATE_MIN = 0.01;
@@ -82,9 +84,11 @@ export class Worker {
     if (failure === undefined && this.#failureRate === 0) return;
     const nowMs = performance.now();
     const failsAgain = failure !== undefined && this.#hasFailed;
-    // Two failures in a row decide, since each node finds a sick worker by its own calls.
-    const weight = failsAgain ? 1 : Math.max(OUTCOME_WEIGHT_MIN, 1 / this.#outcomes);
-    const before = this.#failureRate * decayAfter(nowMs - this.#ratedAtMs);
+    const weight = failsAgain
+      ? REPEATED_FAILURE_WEIGHT
+      : Math.max(OUTCOME_WEIGHT_MIN, 1 / this.#outcomes);
+    // The rate decays only so that the worker is tried again. If that fails too, it stays.
+    const before = this.#failureRate * (failsAgain ? 1 : decayAfter(nowMs - this.#ratedAtMs));
     const rate = before * (1 - weight) + (failure === undefined ? 0 : weight);
     this.#hasFailed = failure !== undefined;
     this.#failureRate = rate < FAILURE_RATE_MIN ? 0 : rate;

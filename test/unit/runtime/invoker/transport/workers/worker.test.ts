@@ -102,7 +102,7 @@ test("a node with few calls, as one of many is, finds a sick worker with two of 
   (fleet[0] as Process).failsEvery = 1;
 
   expect(run(fleet, 9_000, 1_500)[0]).toBe(2);
-  expect(run(fleet, 24_000, 1_500)[0]).toBe(0);
+  expect(run(fleet, 15_000, 1_500)[0]).toBe(0);
 });
 
 test.each([1, 2, 20])("all keep half of their share if one in %i calls fails", (failsEvery) => {
@@ -146,11 +146,11 @@ test("the table forgets workers that are gone, and stays bounded", () => {
   expect(table.list(700_000).length).toBeLessThanOrEqual(1_000);
 });
 
-/** Each letter is a success, a failure, the beginning of a call, or a wait of 18 s. */
+/** Each letter is a success, a failure, the beginning of a call, or a wait of 15 s. */
 function after(history: string): Worker {
   const { worker } = start();
   for (const letter of history) {
-    if (letter === "w") nowMs += 18_000;
+    if (letter === "w") nowMs += 15_000;
     else if (letter === "b") worker.begin();
     else worker.noteOutcome(letter === "f" ? "failed" : undefined);
   }
@@ -163,7 +163,7 @@ test.each([
   ["sf", 0.5, true],
   ["ssf", 1 / 3, true],
   ["ssssf", 0.25, false],
-  ["ssssff", 1, true],
+  ["ssssff", 0.8125, true],
   ["fs", 0.5, true],
   ["wfw", 0.5, true],
   ["fwb", 1, true],
