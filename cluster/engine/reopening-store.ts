@@ -95,11 +95,23 @@ export class ReopeningStore implements ReadOnlyStore {
   }
 }
 
-/** An open lists the files first, and a flush or a compaction may delete one before it is read. */
-export async function openDespiteDeletions<T>(open: () => Promise<T>): Promise<T> {
+/**
+ * Opens a reader, again if a flush or a compaction has deleted a file meanwhile. RocksDB fails,
+ * unless a write-ahead log was gone before it looked. The reader would lack the rows of that.
+ */
+export async function openDespiteDeletions(
+  open: () => Promise<ReadOnlyStore>,
+  listFiles: () => readonly string[],
+): Promise<ReadOnlyStore> {
   for (let count = 1; ; count++) {
     try {
-      return await open();
+      const logs = listFiles().filter((name) => name.endsWith(".log"));
+      const store = await open();
+      const left = new Set(listFiles());
+      const gone = logs.find((name) => !left.has(name));
+      if (gone === undefined) return store;
+      await store.close();
+      throw new Error(`${gone}: No such file, since the store has flushed while a reader opened`);
     } catch (error) {
       if (count === OPEN_ATTEMPTS_MAX || !MISSING_FILE.test(errorMessage(error))) throw error;
     }

@@ -1,3 +1,4 @@
+import { readdirSync } from "node:fs";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
 import { assert } from "#base/assert";
@@ -184,12 +185,12 @@ function loadRocksDb(): NativeClass {
  * later writes too.
  */
 export async function openRocksDbReader(directory: string): Promise<ReadOnlyStore> {
-  const open = () =>
-    openDespiteDeletions(async () => {
-      const session = new (loadRocksDb())(directory, READER_OPTIONS);
-      await session.ready();
-      return withDecompression(new RocksDbReader(session), nextTurn);
-    });
+  const openOnce = async () => {
+    const session = new (loadRocksDb())(directory, READER_OPTIONS);
+    await session.ready();
+    return withDecompression(new RocksDbReader(session), nextTurn);
+  };
+  const open = () => openDespiteDeletions(openOnce, () => readdirSync(directory));
   return new ReopeningStore(await open(), open);
 }
 

@@ -97,9 +97,25 @@ test.each([
 ])("an open that meets %s %i times is made %i times", async (text, failures, count, outcome) => {
   const open = vi.fn(async () => {
     if (open.mock.calls.length <= failures) throw new Error(text);
-    return "open";
+    return stub<ReadOnlyStore>({});
   });
 
-  expect(await openDespiteDeletions(open).catch(() => "failed")).toBe(outcome);
+  const opened = openDespiteDeletions(open, () => []).then(() => "open");
+
+  expect(await opened.catch(() => "failed")).toBe(outcome);
   expect(open).toHaveBeenCalledTimes(count);
+});
+
+test("a reader whose write-ahead log has gone during its open is closed and replaced", async () => {
+  const listings = [["7.log", "5.sst"], ["8.log"], ["8.log", "6.sst"], ["8.log", "9.log"]];
+  const closed: number[] = [];
+  let count = 0;
+  const open = async () => {
+    const number = ++count;
+    return stub<ReadOnlyStore>({ close: async () => void closed.push(number) });
+  };
+
+  await openDespiteDeletions(open, () => listings.shift() ?? []);
+
+  expect([count, closed]).toEqual([2, [1]]);
 });
