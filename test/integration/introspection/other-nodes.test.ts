@@ -92,6 +92,20 @@ test("a query outlasts its timeout while the rows of another node keep arriving"
   expect(await rowsOf(index, "SELECT id FROM sys_invocation")).toContainEqual({ id: ID });
 });
 
+test("a query ends although its partition is invalidated during every read", async () => {
+  life = await IndexedCluster.start();
+  await life.send(ID, "hold");
+  const { feed } = life.cluster.node(3).host;
+  const tellAll = feed.sendNextRows.bind(feed);
+  vi.spyOn(feed, "sendNextRows").mockImplementation((partitionId) =>
+    tellAll(partitionId).finally(() => feed.reset(partitionId)),
+  );
+
+  const rows = await rowsOf(life.open(3, true), "SELECT id FROM sys_invocation");
+
+  expect(rows).toContainEqual({ id: ID });
+});
+
 test("a node reads no further rows for an index that has ended", async () => {
   life = await IndexedCluster.start();
   const { feed } = life.cluster.node(3).host;

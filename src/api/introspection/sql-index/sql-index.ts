@@ -108,6 +108,7 @@ const IDLE_MS = 30_000;
 const BACKOFF_MS = 30_000;
 /** The number of rows that are read before the build yields to other work. */
 const TURN_ROWS = 200;
+const READ_ATTEMPTS_MAX = 5;
 const NO_PARTITIONS: ReadonlySet<number> = new Set();
 const NO_STATES: ReadonlyMap<number, ChangeNotePosition> = new Map();
 const NO_CHANGES: IndexChangeBatch = { rows: [], reached: NO_STATES };
@@ -142,9 +143,7 @@ export class SqlIndex {
   #isMergeDue = false;
   #onChanges: (() => void) | undefined;
   #others: Promise<unknown> | undefined;
-  /**
-   * True if the index is a file. An in-memory index becomes a file once it has proved too large.
-   */
+  /** True if the index is a file. One in memory becomes a file once it has proved too large. */
   #isFile: boolean;
   /** Decrypts an error. Undefined while there are no keys, and so no encrypted errors. */
   #openError: ((failure: Failure) => Failure) | undefined;
@@ -249,7 +248,7 @@ export class SqlIndex {
 
   async #catchUp(): Promise<boolean> {
     const store = this.#store ?? (await this.#begin());
-    for (;;) {
+    for (let reads = 0; ; reads++) {
       // Ask the node for the status of running attempts only after at least one partition is
       // indexed, since that status updates existing rows.
       const answer = await this.#takeChanges(this.#complete.size > 0, () => this.#merge(store));
@@ -258,8 +257,8 @@ export class SqlIndex {
       for (const partitionId of this.#pending.takeResets()) this.#complete.delete(partitionId);
       const missing = answer.partitionIds.filter((id) => !this.#complete.has(id));
       if (missing.length === 0) break;
-      // A partition's rows may be invalidated again during the scan, so the loop checks once more
-      // afterwards.
+      // A partition's rows may be invalidated again during the scan, but not for ever.
+      if (reads === READ_ATTEMPTS_MAX) return false;
       await this.#read(store, new Set(missing), answer);
     }
     await this.#merge(store);
