@@ -41,6 +41,15 @@ import { StreamWriteQueue } from "./write-queue.ts";
 
 /** A failover takes longer than this, so no later attempt can have begun meanwhile. */
 const BEGIN_ANSWER_MS_MAX = 1_000;
+/** This changes nothing, and is refused unless its draft is open. */
+const EMPTY_APPEND = {
+  kind: "append",
+  contentType: "",
+  messages: undefined,
+  closes: false,
+  order: undefined,
+  producer: undefined,
+} as const;
 
 export interface StreamReadOptions {
   readonly address: StreamAddress;
@@ -152,13 +161,18 @@ export class StreamService {
   /** Begins a draft. A success without one means that a later attempt has begun its own. */
   async begin(address: StreamAddress, writer: string, attemptMs?: number): Promise<StreamOutcome> {
     const { clock, format } = this.#options;
-    const isOrdered = attemptMs !== undefined && formatAllows(format(), "ordered-drafts");
-    const write = { kind: "begin", writer, ...(isOrdered && { attemptMs }) } as const;
+    const isOrdered = formatAllows(format(), "ordered-drafts");
     const askedMs = clock.monotonicMs();
-    const outcome = await this.write(address, write);
+    const begun = await this.write(address, {
+      kind: "begin",
+      writer,
+      ...(isOrdered && { attemptMs }),
+    });
+    if (begun.kind !== "done" || begun.draft === undefined) return begun;
+    if (clock.monotonicMs() - askedMs <= BEGIN_ANSWER_MS_MAX) return begun;
     // A node that was cut off gets the remembered answer, though a later attempt may run by now.
-    const isStale = isOrdered && clock.monotonicMs() - askedMs > BEGIN_ANSWER_MS_MAX;
-    return isStale ? this.write(address, write) : outcome;
+    const { kind } = await this.write(address, { ...EMPTY_APPEND, draft: begun.draft });
+    return kind === "done" ? begun : { ...begun, draft: undefined };
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */

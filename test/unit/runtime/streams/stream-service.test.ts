@@ -108,11 +108,11 @@ test.each([
   await streams.call("a", openOf("w"));
   const attemptMs = streams.partition.nowMs - 10;
   let nowMs = 0;
+  let later: string | undefined;
   const request = async (_id: unknown, { writes, number, sender }: StreamBatch) => {
     const outcomes = await streams.batch([writes[0]?.write as StreamWrite], number, sender);
     if (sizes.push(writes.length) === 1) nowMs += row.waitedMs;
-    if (row.isOvertaken && sizes.length === 1)
-      await streams.write({ kind: "begin", writer: "w", attemptMs: attemptMs + 1 });
+    if (row.isOvertaken && sizes.length === 1) later = await streams.begin("w");
     return { kind: "streams-written", outcomes };
   };
   const service = serviceOf({
@@ -126,6 +126,7 @@ test.each([
   const open = (await streams.head())?.writer?.draft?.id;
   expect(outcome).toMatchObject({ kind: "done" });
   expect(Object(outcome).draft).toBe(row.hasDraft ? open : undefined);
+  expect(later).toBe(row.isOvertaken ? open : undefined);
   expect([sizes.length, await streams.values("all")]).toEqual([row.writes, []]);
 });
 
