@@ -28,7 +28,7 @@ test("a process asks for the SDK's version once, however many services it define
 });
 
 test.each([
-  ["do_progress", core, () => "Done", "its core answers Done"],
+  ["do_progress", core, () => "Done", 'its core answers "Done"'],
   ["do_progress", core, () => "WaitExternalProgress", "it does not read a journal"],
   ["is_completed", core, () => false, "it does not read a journal"],
   ["isProcessing", context, () => true, "it does not report a replay"],
