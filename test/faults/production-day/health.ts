@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { findNotices, findProblems } from "#core/cluster-status/index";
 import { readStatus } from "../failover/leaders.ts";
 import { poll } from "../harness.ts";
-import type { Prober } from "./prober.ts";
 import type { Site } from "./site.ts";
 
 const PAUSE_MS = 2_000;
@@ -13,14 +12,6 @@ const NOTICE_MS_MAX = 60_000;
 const SILENCE_MS_MAX = 20_000;
 /** Health gives a node one second to report, which busy cores can miss once or twice. */
 const UNTRUE_IN_A_ROW_MIN = 3;
-
-/** The audit log is in this partition, and is late after two seconds. */
-const AUDIT = {
-  partition: 0,
-  lateMs: 2_000,
-  withinMs: 10_000,
-  problem: /audit log is unavailable/,
-};
 
 const messageOf = ({ message }: { readonly message: string }): string => message;
 
@@ -54,8 +45,6 @@ export class HealthWatch {
   readonly falseAlarms: string[] = [];
   /** The time from the fault until health named its cause. */
   namedAfterMs: number | undefined;
-  /** Its calls show whether an alarm of the audit log is true. */
-  prober: Pick<Prober, "recentMs"> | undefined;
   #expected: (Diagnosis & { readonly sinceMs: number }) | undefined;
   /** The last answer was `healthy` if this is set. It is the time of its question. */
   #healthyAtMs: number | undefined;
@@ -130,10 +119,7 @@ export class HealthWatch {
     const isCause = (problem: string) => expected?.cause?.test(problem);
     const isNamed = expected !== undefined && [...problems, ...notices].some(isCause);
     if (isNamed) this.namedAfterMs ??= Date.now() - expected.sinceMs;
-    const isLate = (this.prober?.recentMs(AUDIT.partition, AUDIT.withinMs) ?? 0) >= AUDIT.lateMs;
-    const isTrue = (each: string) =>
-      isCause(each) || expected?.effects?.test(each) || (isLate && AUDIT.problem.test(each));
-    const untrue = problems.filter((each) => !isTrue(each));
+    const untrue = problems.filter((each) => !isCause(each) && !expected?.effects?.test(each));
     this.#untrueInARow = untrue.length === 0 ? 0 : this.#untrueInARow + 1;
     if (this.#untrueInARow === 1) this.falseAlarms.push(untrue.join("; "));
     if (this.#untrueInARow < UNTRUE_IN_A_ROW_MIN) return;

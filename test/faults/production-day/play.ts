@@ -70,7 +70,6 @@ export class Part {
       ? `http://${site.cluster.nodes[0]?.addresses.ingress}`
       : "";
     const prober = new Prober(this.#client, this.#label, origin);
-    if (health !== undefined) health.prober = prober;
     const stopPrompts = hopeless?.play(this.#client);
     // A short day cannot wait for a worker's return and then for 40 s more.
     const load = () => this.#bursts.long(!isShort || event.isPlanned === true);

@@ -8,10 +8,7 @@ import { DEPLOYMENTS } from "./workers.ts";
 const PAUSE_MS = 500;
 
 export class Prober {
-  readonly #calls: { readonly partition: number; readonly ms: number; readonly endMs: number }[] =
-    [];
-  /** By partition, this has the start of the call that is open. */
-  readonly #openSinceMs = new Map<number, number>();
+  readonly #calls: { readonly partition: number; readonly ms: number }[] = [];
   readonly #origin: string;
   #isStopped = false;
 
@@ -37,16 +34,6 @@ export class Prober {
     return Math.max(0, ...calls.map(({ ms }) => ms));
   }
 
-  /** Returns the longest call of a partition that was open within this time. */
-  recentMs(partition: number, withinMs: number): number {
-    const nowMs = performance.now();
-    const ended = this.#calls.filter(
-      (it) => it.partition === partition && it.endMs > nowMs - withinMs,
-    );
-    const openMs = nowMs - (this.#openSinceMs.get(partition) ?? nowMs);
-    return Math.max(openMs, ...ended.map(({ ms }) => ms));
-  }
-
   /** One call in a hundred took longer than this, among all partitions. */
   get p99Ms(): number {
     const times = this.#calls.map(({ ms }) => ms).toSorted((a, b) => a - b);
@@ -58,12 +45,9 @@ export class Prober {
     await sleep((partition * PAUSE_MS) / PARTITIONS);
     for (let count = 1; !this.#isStopped; count++, await sleep(PAUSE_MS)) {
       const [call, startMs] = [`${key}-probe-${count}`, performance.now()];
-      this.#openSinceMs.set(partition, startMs);
       await client.track(call, [], async () => {
         const found = await client.json(path, { idempotencyKey: call }).finally(() => {
-          const endMs = performance.now();
-          this.#openSinceMs.delete(partition);
-          this.#calls.push({ partition, ms: endMs - startMs, endMs });
+          this.#calls.push({ partition, ms: performance.now() - startMs });
         });
         if (found !== count) throw new Error(`the counter is ${found}, not ${count}`);
       });
