@@ -13,8 +13,13 @@ import { hideSignedTokens, shortenText } from "#core/model/index";
 const SLOW_START_MS = 10_000;
 /** The weight of the latest outcome in a worker's failure rate. */
 const OUTCOME_WEIGHT_MIN = 0.25;
-/** A failure after a failure weighs more, since each node finds a sick worker by its own calls. */
-const REPEATED_FAILURE_WEIGHT = 0.75;
+/**
+ * Each node finds and tries a sick worker by its own calls, which may be few. So two failures in a
+ * row count as an outage. The first trial comes this much later, which makes up for those two.
+ */
+const OUTAGE_HOLD_MS = 15_000;
+/** A worker that has recovered within this time is flaky, so chance explains such failures. */
+const FLAKY_MS = 60_000;
 /** Without calls, a failure rate halves in this time, so that the worker is tried again. */
 const FAILURE_HALF_LIFE_MS = 15_000;
 /** A failure rate of one in this many weighs as much as the usual load. */
@@ -45,8 +50,10 @@ export class Worker {
   #outcomes = 0;
   #failureRate = 0;
   #ratedAtMs = 0;
-  /** The time of the latest outcome or start. A trial call holds back others until its outcome. */
-  #triedAtMs = 0;
+  /** Each start and outcome renews this, so a trial call holds back others until its outcome. */
+  #decaysFromMs = 0;
+  /** The latest time at which two calls in a row succeeded while there was a failure rate. */
+  #recoveredAtMs = Number.NEGATIVE_INFINITY;
   /** True if the latest call has failed. */
   #hasFailed = false;
 
@@ -60,7 +67,7 @@ export class Worker {
     this.openCalls += 1;
     this.counts.openCalls += 1;
     this.lastTurn = ++Worker.#turns;
-    if (this.#failureRate > 0) this.#triedAtMs = performance.now();
+    if (this.#failureRate > 0) this.#decaysFromMs = performance.now();
   }
 
   end(): void {
@@ -84,16 +91,16 @@ export class Worker {
     if (failure === undefined && this.#failureRate === 0) return;
     const nowMs = performance.now();
     const failsAgain = failure !== undefined && this.#hasFailed;
-    const weight = failsAgain
-      ? REPEATED_FAILURE_WEIGHT
-      : Math.max(OUTCOME_WEIGHT_MIN, 1 / this.#outcomes);
+    if (failure === undefined && !this.#hasFailed) this.#recoveredAtMs = nowMs;
+    const isOutage = failsAgain && nowMs - this.#recoveredAtMs >= FLAKY_MS;
+    const weight = isOutage ? 1 : Math.max(OUTCOME_WEIGHT_MIN, 1 / this.#outcomes);
     // The rate decays only so that the worker is tried again. If that fails too, it stays.
     const before = this.#failureRate * (failsAgain ? 1 : decayAfter(nowMs - this.#ratedAtMs));
     const rate = before * (1 - weight) + (failure === undefined ? 0 : weight);
+    this.#decaysFromMs = isOutage && before < 1 ? nowMs + OUTAGE_HOLD_MS : nowMs;
     this.#hasFailed = failure !== undefined;
     this.#failureRate = rate < FAILURE_RATE_MIN ? 0 : rate;
     this.#ratedAtMs = nowMs;
-    this.#triedAtMs = nowMs;
     if (failure === undefined) return;
     this.counts.failures += 1;
     this.counts.lastFailure = shortenText(hideSignedTokens(failure), FAILURE_LENGTH_MAX);
@@ -101,7 +108,7 @@ export class Worker {
 
   failureRate(nowMs: number): number {
     if (this.#failureRate === 0) return 0;
-    return this.#failureRate * decayAfter(nowMs - this.#triedAtMs);
+    return this.#failureRate * decayAfter(Math.max(0, nowMs - this.#decaysFromMs));
   }
 
   /** True if the worker's last calls have failed so often that it gets only trial calls. */

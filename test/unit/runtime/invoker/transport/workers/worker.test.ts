@@ -3,6 +3,7 @@ import { beforeEach, expect, test, vi } from "vitest";
 import { CallBatches } from "#runtime/invoker/transport/workers/call-batches";
 import { chooseWorker, type Worker } from "#runtime/invoker/transport/workers/worker";
 import { WorkerTable } from "#runtime/invoker/transport/workers/worker-table";
+import { SimRandom } from "../../../../../simulation/sim-random.ts";
 
 interface Process {
   readonly worker: Worker;
@@ -102,7 +103,31 @@ test("a node with few calls, as one of many is, finds a sick worker with two of 
   (fleet[0] as Process).failsEvery = 1;
 
   expect(run(fleet, 9_000, 1_500)[0]).toBe(2);
-  expect(run(fleet, 15_000, 1_500)[0]).toBe(0);
+  expect(run(fleet, 30_000, 1_500)[0]).toBe(0);
+  (fleet[0] as Process).failsEvery = Infinity;
+  run(fleet, 30_000, 1_500);
+  expect(run(fleet, 30_000, 1_500)[0]).toBeGreaterThan(4);
+});
+
+test("a provider that fails one call in ten by chance does not gather the load on few workers", () => {
+  const random = new SimRandom(1);
+  const fleet = Array.from({ length: 10 }, () => start());
+  const calls = [];
+  let [busiest, samples] = [0, 0];
+  for (nowMs = 0; nowMs < 300_000; nowMs += 10) {
+    if (calls.length === 20) {
+      const [ended] = calls.splice(random.nextBelow(calls.length), 1);
+      ended.end();
+      ended.noteOutcome(random.oneIn(10) ? "failed" : undefined);
+    }
+    calls.push(chooseWorker(fleet, nowMs).worker);
+    calls.at(-1).begin();
+    busiest += Math.max(...fleet.map(({ worker }) => worker.openCalls));
+    samples += 1;
+  }
+
+  // An even spread gives each worker two calls.
+  expect(busiest / samples).toBeLessThan(4.25);
 });
 
 test.each([1, 2, 20])("all keep half of their share if one in %i calls fails", (failsEvery) => {
@@ -163,7 +188,13 @@ test.each([
   ["sf", 0.5, true],
   ["ssf", 1 / 3, true],
   ["ssssf", 0.25, false],
-  ["ssssff", 0.8125, true],
+  ["ssssff", 1, true],
+  ["ssssffw", 1, true],
+  ["ssssffww", 0.5, true],
+  ["ssssfffw", 0.5, true],
+  ["ssssfsff", 1, true],
+  ["ssssfssff", 0.516_601_562_5, true],
+  ["ssssfsswwwwff", 1, true],
   ["fs", 0.5, true],
   ["wfw", 0.5, true],
   ["fwb", 1, true],
