@@ -140,7 +140,7 @@ export async function* verifyImage(
   chunks: AsyncIterable<Uint8Array>,
   index: number,
 ): AsyncGenerator<Uint8Array> {
-  for await (const { bytes } of readVerifiedRows(chunks, index)) yield bytes;
+  for await (const { bytes } of readImageRows(readImageBlocks(chunks), index)) yield bytes;
 }
 
 /**
@@ -152,20 +152,13 @@ export async function countImageRows(
   index: number,
 ): Promise<number> {
   let count = 0;
-  for await (const { rows } of readVerifiedRows(chunks, index)) count += rows.length;
+  for await (const { rows } of readImageRows(readImageBlocks(chunks), index)) count += rows.length;
   return count;
-}
-
-async function* readVerifiedRows(chunks: AsyncIterable<Uint8Array>, index: number) {
-  for await (const block of readImageRows(readImageBlocks(chunks), index)) {
-    for (const { value, isCompressed } of block.rows) if (isCompressed) verifyCompressed(value);
-    yield block;
-  }
 }
 
 /**
  * Reads the rows of an image while it arrives; holds one block and one chunk. Compressed values
- * stay so: the image's writer has checked them, and their blocks have checksums.
+ * are checked, and stay compressed.
  *
  * @throws WireFormatError when the image is damaged, ends early, or is of another index
  */
@@ -188,7 +181,9 @@ export async function* readImageRows(
         rows.push({ key: reader.readBytes(), value: reader.readBytes() });
       }
     } else if (kind === COMPRESSED_ROW) {
-      rows.push({ key: reader.readBytes(), value: reader.readBytes(), isCompressed: true });
+      const [key, value] = [reader.readBytes(), reader.readBytes()];
+      verifyCompressed(value);
+      rows.push({ key, value, isCompressed: true });
     } else if (kind !== END || reader.readVarint() !== rowCount) {
       throw new WireFormatError("A partition image has lost rows");
     }

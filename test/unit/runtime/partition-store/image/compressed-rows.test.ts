@@ -14,6 +14,7 @@ import {
 } from "#runtime/partition-store/index";
 import { encodeImageBlock } from "../../../../../src/runtime/partition-store/image/image-blocks.ts";
 
+const CORRUPT = "A compressed value is corrupt";
 const ROWS = partitionRange(PARTITION_ID);
 /** The first stays large when it is compressed, the second does not, and the third is small. */
 const PAYLOADS = [padWithNoise("", 1_200_000), "x".repeat(100_000), "small"];
@@ -78,15 +79,19 @@ test("a value that cannot be decompressed enters no image", async () => {
     if (value.length > 100_000) batch.put(key, withoutMagic(value));
   await disk.write(batch);
 
-  await expect(imageOf(engine)).rejects.toThrow("A compressed value is corrupt");
+  await expect(imageOf(engine)).rejects.toThrow(CORRUPT);
 });
 
-test("the check of a backup finds such a value behind a valid checksum", async () => {
-  const { index, blocks } = await imageOf((await filledStore()).engine);
+test("a restore and the check of a backup find such a value behind a valid checksum", async () => {
+  const { index, chunks } = await imageOf((await filledStore()).engine);
   async function* damaged() {
-    for await (const { kind, body } of blocks)
+    for await (const { kind, body } of readImageBlocks(chunks))
       yield encodeImageBlock(kind, body.length > 500_000 ? withoutMagic(body) : body);
   }
 
-  await expect(countImageRows(damaged(), index)).rejects.toThrow("A compressed value is corrupt");
+  const { engine } = await openStore();
+  const image = { index, blocks: readImageBlocks(damaged()) };
+
+  await expect(restorePartition(engine, PARTITION_ID, image)).rejects.toThrow(CORRUPT);
+  await expect(countImageRows(damaged(), index)).rejects.toThrow(CORRUPT);
 });
