@@ -104,17 +104,25 @@ export async function openDespiteDeletions(
   listFiles: () => readonly string[],
 ): Promise<ReadOnlyStore> {
   for (let count = 1; ; count++) {
-    try {
-      const logs = listFiles().filter((name) => name.endsWith(".log"));
-      const store = await open();
-      const left = new Set(listFiles());
-      const gone = logs.find((name) => !left.has(name));
-      if (gone === undefined) return store;
-      await store.close();
-      throw new Error(`${gone}: No such file, since the store has flushed while a reader opened`);
-    } catch (error) {
-      if (count === OPEN_ATTEMPTS_MAX || !MISSING_FILE.test(errorMessage(error))) throw error;
-    }
+    const store = await openWhole(open, listFiles).catch((error: unknown) => {
+      if (!MISSING_FILE.test(errorMessage(error)) || count === OPEN_ATTEMPTS_MAX) throw error;
+    });
+    if (store !== undefined) return store;
+    if (count === OPEN_ATTEMPTS_MAX)
+      throw new Error("The store has flushed whenever a reader opened: try again under less load");
+  }
+}
+
+/** Returns undefined if a write-ahead log has gone meanwhile. */
+async function openWhole(open: () => Promise<ReadOnlyStore>, listFiles: () => readonly string[]) {
+  const logs = new Set(listFiles().filter((name) => name.endsWith(".log")));
+  const store = await open();
+  let isWhole = false;
+  try {
+    isWhole = logs.isSubsetOf(new Set(listFiles()));
+    return isWhole ? store : undefined;
+  } finally {
+    if (!isWhole) await store.close();
   }
 }
 

@@ -26,13 +26,14 @@ test("a reader has every row that was written before it opened", async () => {
     }
   })();
 
-  let missing = 0;
+  let [missing, refused] = [0, 0];
   try {
     for (; opens < OPENS; opens++) {
       const keys = Array.from({ length: written }, (_, number) => keyOf(number));
       // On busy cores, a flush may come between all attempts. That is a refusal, and no gap.
       const reader = await openRocksDbReader(folder).catch((error: Error) => {
-        expect(error.message).toContain("No such file");
+        expect(error.message).toMatch(/No such file|has flushed whenever/);
+        refused++;
       });
       missing += ((await reader?.getMany(keys)) ?? []).filter((value) => !value).length;
       await reader?.close();
@@ -44,4 +45,5 @@ test("a reader has every row that was written before it opened", async () => {
   }
 
   expect(missing).toBe(0);
+  expect(refused).toBeLessThan(OPENS / 10);
 });

@@ -119,3 +119,21 @@ test("a reader whose write-ahead log has gone during its open is closed and repl
 
   expect([count, closed]).toEqual([2, [1]]);
 });
+
+test.each([
+  ["every open meets a flush", (count: number) => [`${count}.log`], "has flushed whenever", 10],
+  [
+    "the folder cannot be listed again",
+    (count: number) => (count === 0 ? [] : expect.fail("EIO")),
+    "EIO",
+    1,
+  ],
+])("no reader stays open if %s", async (_, list, message, opens) => {
+  const close = vi.fn(async () => undefined);
+  const open = vi.fn(async () => stub<ReadOnlyStore>({ close }));
+  let count = 0;
+
+  await expect(openDespiteDeletions(open, () => list(count++))).rejects.toThrow(message);
+
+  expect([open.mock.calls.length, close.mock.calls.length]).toEqual([opens, opens]);
+});
