@@ -39,7 +39,7 @@ import {
 } from "./split-character.ts";
 import { StreamWriteQueue } from "./write-queue.ts";
 
-/** A failover takes longer than this, so no later attempt can have begun meanwhile. */
+/** A node that is cut off keeps its lead for longer, so no later attempt has begun by then. */
 const BEGIN_ANSWER_MS_MAX = 1_000;
 /** This changes nothing, and is refused unless its draft is open. */
 const EMPTY_APPEND = {

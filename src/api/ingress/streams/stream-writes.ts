@@ -118,7 +118,7 @@ export class StreamWriteHandler {
     const { draft } = requireSuccess(await this.#options.service.begin(address, writer, attemptMs));
     if (draft === undefined) {
       // The libraries take this status for a failure of the run, which may be tried again.
-      const text = "A later run of this step has begun its own draft";
+      const text = "This draft has ended, probably since a later run of its step has begun";
       throw new IngressError("PARTITION_UNAVAILABLE", text);
     }
     const token = this.#options.signingKeys.sign({ kind: "draft", ...address, draft });
