@@ -434,8 +434,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.node_name }}: The audit log is unavailable: the node buffers entries, and writes them later"
-          description: 'Look for a partition without a leader with "stet partitions list"; if this node stops before, the entries are only in its own log'
+          summary: "{{ $labels.node_name }}: The audit log is unavailable or slow: the node buffers entries to write them later"
+          description: 'Look for a partition without a leader with "stet partitions list", or for an overloaded node; if this node stops before, the entries are only in its own log'
       - alert: StetTracesNotExported
         expr: max by (cluster_name, node_name) (stet_condition{code="TRACES_NOT_EXPORTED"}) > 0
         for: 10m

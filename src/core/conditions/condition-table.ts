@@ -490,11 +490,12 @@ export const CONDITION_KINDS = {
   AUDIT_LATE: {
     component: "admin",
     severity: "warning",
-    meaning: "The audit log is unavailable: the node buffers entries, and writes them later",
+    meaning: "The audit log is unavailable or slow: the node buffers entries to write them later",
     action:
-      'Look for a partition without a leader with "stet partitions list"; if this node stops ' +
-      "before, the entries are only in its own log",
-    lastsMs: 5_000,
+      'Look for a partition without a leader with "stet partitions list", or for an overloaded ' +
+      "node; if this node stops before, the entries are only in its own log",
+    // Within this time a burst passes, and a leader on a bad link is replaced.
+    lastsMs: 30_000,
     alertAfter: "1m",
   },
   TRACES_NOT_EXPORTED: {

@@ -39,10 +39,10 @@ function startTraffic(pauseMs: number, writeMs = 25, intervalMs = 10) {
   return { world, stored, add, codes, seen };
 }
 
-test("a leader's move of three seconds raises no alarm, although requests keep coming", async () => {
-  const { world, seen } = startTraffic(3_000);
+test.each([3_000, 27_000])("a leader's move of %i ms raises no alarm under load", async (ms) => {
+  const { world, seen } = startTraffic(ms);
 
-  await world.runFor(20_000);
+  await world.runFor(60_000);
 
   expect([...seen]).toEqual([]);
 });
@@ -57,8 +57,8 @@ test("a request waits for its entry again once the log has caught up", async () 
 });
 
 test("the alarm of a long outage ends with it, although requests keep coming", async () => {
-  const { world, codes } = startTraffic(10_000);
-  await world.runFor(9_000);
+  const { world, codes } = startTraffic(35_000);
+  await world.runFor(34_000);
   const during = codes();
 
   await world.runFor(2_000);
@@ -69,14 +69,14 @@ test("the alarm of a long outage ends with it, although requests keep coming", a
 test("a log that takes entries more slowly than they come raises the alarm", async () => {
   const { world, codes } = startTraffic(0, 1_500);
 
-  await world.runFor(20_000);
+  await world.runFor(45_000);
 
   expect(codes()).toEqual(["AUDIT_LATE"]);
 });
 
 test("a log that keeps up, but writes most entries late, raises a steady alarm", async () => {
   const { world, codes } = startTraffic(0, 1_800, 100);
-  await world.runFor(10_000);
+  await world.runFor(35_000);
 
   const shown = new Set<string>();
   for (let count = 0; count < 100; count++) {
@@ -88,8 +88,8 @@ test("a log that keeps up, but writes most entries late, raises a steady alarm",
 });
 
 test("the alarm ends with the last late entry, if no further request comes", async () => {
-  const { world, codes } = startTraffic(10_000, 25, 60_000);
-  await world.runFor(9_000);
+  const { world, codes } = startTraffic(35_000, 25, 60_000);
+  await world.runFor(34_000);
   const during = codes();
 
   await world.runFor(2_000);
@@ -101,11 +101,11 @@ test.each([
   [1_999, []],
   [2_000, ["AUDIT_LATE"]],
 ])("after an outage, an entry that takes %i ms leaves %j", async (tookMs, expected) => {
-  const { world, add, codes } = startTraffic(10_000, 1_000, 60_000);
-  world.after(11_000 - tookMs, () => void add("written at 11 s"));
-  world.after(10_500, () => void add("still queued"));
+  const { world, add, codes } = startTraffic(35_000, 1_000, 60_000);
+  world.after(36_000 - tookMs, () => void add("written at 36 s"));
+  world.after(35_500, () => void add("still queued"));
 
-  await world.runFor(11_500);
+  await world.runFor(36_500);
 
   expect(codes()).toEqual(expected);
 });
