@@ -25,6 +25,8 @@ const FAILURE_HALF_LIFE_MS = 15_000;
 /** A failure rate of one in this many weighs as much as the usual load. */
 const FAILURE_PENALTY = 3;
 const FAILURE_RATE_MIN = 0.01;
+/** A rate of exactly one would round to more than that of a worker that keeps failing. */
+const PENALIZED_RATE_MAX = 0.999;
 const FAILURE_LENGTH_MAX = 200;
 
 /** The counts that operators see. Workers without a name share those of their address. */
@@ -133,10 +135,11 @@ export function chooseWorker<T extends { readonly worker: Worker }>(
   let least = Number.POSITIVE_INFINITY;
   for (const candidate of candidates) {
     const { worker } = candidate;
+    const rate = Math.min(worker.failureRate(nowMs), PENALIZED_RATE_MAX);
     const load =
       worker.openCalls +
       Math.floor(worker.newness(nowMs) * usualLoad) +
-      Math.floor(worker.failureRate(nowMs) * FAILURE_PENALTY * (usualLoad + 1));
+      Math.floor(rate * FAILURE_PENALTY * (usualLoad + 1));
     if (load > least || (load === least && worker.lastTurn >= (chosen as T).worker.lastTurn))
       continue;
     chosen = candidate;

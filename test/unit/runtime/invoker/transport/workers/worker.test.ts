@@ -109,6 +109,17 @@ test("a node with few calls, as one of many is, finds a sick worker with two of 
   expect(run(fleet, 30_000, 1_500)[0]).toBeGreaterThan(4);
 });
 
+test.each([10, 100, 1_000])(
+  "with a call every %i ms, two failures do not send a sound worker's calls to a sick one",
+  (pauseMs) => {
+    const fleet = [start({ callMs: 5 }), start({ failsEvery: 1 })];
+    run(fleet, 10_000, pauseMs);
+    for (const failure of ["failed", "failed"]) fleet[0].worker.noteOutcome(failure);
+
+    expect(run(fleet, 15_000, pauseMs)[1]).toBeLessThan(3);
+  },
+);
+
 test("a provider that fails one call in ten by chance does not gather the load on few workers", () => {
   const random = new SimRandom(1);
   const fleet = Array.from({ length: 10 }, () => start());
