@@ -25,11 +25,12 @@ export function refuseUnknown(options: object, owner: string, known: string): vo
 
 /** Warns once of each unknown option that has a value, where a released version has ignored it. */
 export function warnOfUnknown(options: object | undefined, owner: string, known: string): void {
-  for (const name of unknownOf(options ?? {}, known)) {
-    const shown = name.slice(0, NAME_CHARACTERS_MAX);
-    const text = `${owner} has got the unknown option "${shown}". It takes ${known}`;
-    if (Object(options)[name] !== undefined) warnOnce(text);
-  }
+  for (const name of unknownOf(options ?? {}, known))
+    if (Object(options)[name] !== undefined)
+      warnOnce(
+        `${owner} has got the unknown option "${name.slice(0, NAME_CHARACTERS_MAX)}". ` +
+          `It takes ${known}`,
+      );
 }
 
 /** @param seen a kind of warning with its own set cannot use up the places of the others */

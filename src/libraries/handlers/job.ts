@@ -146,9 +146,7 @@ export class Job {
     const retryAfter = asked ?? backoffMs(intervalsOf(settings.retry), attempt - 1);
     const text = errorMessage(error);
     const thrown = isFinal ? new TerminalError(text) : new RetryableError(text, { retryAfter });
-    // The SDK's core breaks on a stack that is no text, as in a thrown body of JSON.
-    const { stack } = Object(error);
-    return Object.assign(thrown, { stack: typeof stack === "string" ? stack : undefined });
+    return Object.assign(thrown, { stack: Object(error).stack });
   }
 }
 

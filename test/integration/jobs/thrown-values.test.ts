@@ -6,20 +6,23 @@ import { TestServer } from "#libraries/testing/index";
 
 const VALUES = {
   "a body with a list as its stack": () => JSON.parse('{"message":"no","stack":["at a"]}'),
+  "an error with a list as its stack": () => Object.assign(new Error("no"), { stack: ["at a"] }),
   "an object without a prototype": () => Object.create(null),
 };
 const ROWS = Object.keys(VALUES).flatMap((value) =>
-  ["step", "run", "code"].map((place) => ({ value, place })),
+  ["step", "run", "code", "bounded step", "bounded run"].map((place) => ({ value, place })),
 );
 
-test.each(ROWS)("$value, thrown in $place, keeps the bound of retry", async ({ value, place }) => {
+test.each(ROWS)("$value, thrown in $place, keeps its bound", async ({ value, place }) => {
   let runs = 0;
   const action = () => {
     runs++;
     throw VALUES[value]();
   };
-  const go = stet.handler({ retry: { maxAttempts: 3 } }, async (context) =>
-    place === "code" ? action() : await context[place]("ask", action),
+  const [method, isBounded] = [place.split(" ").at(-1), place.startsWith("bounded")];
+  const options = isBounded ? { maxRetryAttempts: 3 } : {};
+  const go = stet.handler(isBounded ? {} : { retry: { maxAttempts: 3 } }, async (context) =>
+    place === "code" ? action() : await context[method]("ask", action, options),
   );
   const jobs = stet.service({ name: "Jobs", scope: "none", handlers: { go } });
   const server = await TestServer.start({ services: [jobs], logger: () => undefined });
