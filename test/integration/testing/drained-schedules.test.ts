@@ -91,6 +91,19 @@ test("a moved schedule does not run for a new time before its drain", async () =
   expect(calls).toEqual(["Old"]);
 });
 
+test("a renamed job with explicit times runs for those in the deploy, and no earlier one", async () => {
+  const inMinutes = (count) => new Date(server.time.now().getTime() + count * 60_000).toISOString();
+  const times = { at: [inMinutes(5), inMinutes(70), inMinutes(300)], catch_up: "all" };
+  await register({ Old: times });
+  await passAnHour();
+  await drain({ New: times });
+  await passAnHour();
+
+  await register({ New: times });
+
+  expect(calls).toEqual(["Old", "New"]);
+});
+
 test("the old code makes up the time after a deploy that was given up", async () => {
   await register({ Old: HOURLY });
   await drain({});

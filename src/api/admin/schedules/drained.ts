@@ -1,6 +1,6 @@
 /** Lets a registration continue where `stet schedules drain` has stopped a schedule. */
 import { DRAINED_HEADER } from "#core/api-types/schedules";
-import { isSameTiming, type ScheduleStatus } from "#core/model/index";
+import { isSameTiming, type ScheduleStatus, type ScheduleTiming } from "#core/model/index";
 import type { ScheduleStep } from "./plan-declared.ts";
 
 /** Returns the time up to which a drained schedule has handled its due times, if it is drained. */
@@ -26,16 +26,23 @@ export function continuationMsOf(
   deleted: readonly ScheduleStep[],
 ): number | undefined {
   if (declared === undefined) return undefined;
-  if (stored !== undefined) {
-    const endMs = drainedUpToMs(stored);
-    if (endMs === undefined || isSameTiming(stored.definition.timing, declared.timing))
-      return endMs;
-    // The end may be as early as the last run, and new times before the drain were never due.
-    return Math.max(endMs, stored.modifiedAtMs);
-  }
+  const { timing } = declared;
+  if (stored !== undefined) return continuationAfter(stored, timing);
   const ends = deleted
     .flatMap((step) => step.stored ?? [])
-    .filter(({ definition }) => isSameTiming(definition.timing, declared.timing))
-    .flatMap((old) => drainedUpToMs(old) ?? []);
+    .filter(({ definition }) => mayBeSameTiming(definition.timing, timing))
+    .flatMap((old) => continuationAfter(old, timing) ?? []);
   return ends.length === 0 ? undefined : Math.max(...ends);
+}
+
+function continuationAfter(old: ScheduleStatus, timing: ScheduleTiming): number | undefined {
+  const endMs = drainedUpToMs(old);
+  if (endMs === undefined || isSameTiming(old.definition.timing, timing)) return endMs;
+  // The end may be as early as the last run, and new times before the drain were never due.
+  return Math.max(endMs, old.modifiedAtMs);
+}
+
+/** The drain replaces explicit times, so any others may be the same. */
+function mayBeSameTiming(drained: ScheduleTiming, declared: ScheduleTiming): boolean {
+  return drained.kind === "dates" ? declared.kind === "dates" : isSameTiming(drained, declared);
 }
