@@ -115,8 +115,10 @@ class Planner {
       if (!pruned.isPlacementFrozen && this.#voterCount > 0) this.#improve(pruned, group);
       this.#keepNeeded(this.#changed.get(pruned.partitionId) ?? pruned, group);
     }
-    if (this.#changed.size === 0) this.#spread();
-    if (this.#changed.size === 0) this.#fillEvenly();
+    // A node that has started from the wrong directory must not get the only copy of anything.
+    const mayBalance = !table.partitions.some((partition) => this.#isLost(partition));
+    if (mayBalance && this.#changed.size === 0) this.#spread();
+    if (mayBalance && this.#changed.size === 0) this.#fillEvenly();
     if (this.#changed.size === 0) return undefined;
     const partitions = table.partitions.map(
       (partition) => this.#changed.get(partition.partitionId) ?? partition,
@@ -401,6 +403,11 @@ class Planner {
   #isGivenUp(nodeId: number): boolean {
     const node = this.#nodes.get(nodeId);
     return node?.isGone === true && !node.isAlive && !node.isEligible;
+  }
+
+  /** True if all replicas are given up, as after an empty node has taken their node's name. */
+  #isLost(partition: PartitionPlacement): boolean {
+    return allReplicas(partition).every(({ nodeId }) => this.#isGivenUp(nodeId));
   }
 
   /** Returns the nodes with these ids, skipping unknown ids. */

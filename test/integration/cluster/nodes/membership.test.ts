@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { afterEach, describe, expect, test } from "vitest";
 
@@ -198,6 +199,35 @@ describe("a directory", () => {
     await harness.write(0, "x");
     await harness.replicated(0, ["x"]);
     expect(second.running.membership.nodes()).toHaveLength(3);
+  });
+
+  test("that a node starts from by mistake gets no partition's only copy", async () => {
+    harness = new NodeHarness();
+    const [first, second, third] = harness.add("n1", "n2", "n3");
+    const options = { partitionCount: 9, defaultReplication: { nodeCopies: 1, zoneCopies: 1 } };
+    await Promise.all([
+      first.start({ ...options, autoProvision: true }),
+      second.start({ ...options, autoProvision: false }),
+      third.start({ ...options, autoProvision: false }),
+    ]);
+    await until(() => harness.metadataVoters() === 3 && third.running.partitions().length === 3);
+    await harness.settled(1);
+    for (let p = 0; p < 9; p++) await harness.write(p, "kept");
+    await third.stop();
+    const [stray] = harness.add("stray") as [TestNode];
+    await stray.start({ nodeName: "n3", timing: { nameTakenMs: 10_000 } });
+    await sleep(5_000);
+    expect(stray.running.partitions().length).toBe(0);
+    const strayId = stray.nodeId;
+    await stray.stop();
+    await until(() => !first.running.membership.nodes().find((n) => n.nodeId === strayId).isAlive);
+
+    await third.start();
+
+    await until(() => third.failures.length > 0);
+    expect(third.failures).toMatchObject([{ code: "NODE_REMOVED" }]);
+    for (let p = 0; p < 9; p++) await harness.write(p, "more");
+    for (let p = 0; p < 9; p++) await harness.replicated(p, ["kept", "more"]);
   });
 
   test("that was wiped comes back as another node, and its old id is burnt", async () => {
