@@ -60,7 +60,7 @@ interface Definition {
 /** Options that map directly to fields of the API, with each field's name. */
 const FIELDS: readonly (readonly [flag: string, description: string, field: string])[] = [
   ["--cron <expression>", "minute, hour, day, month, weekday; optionally seconds in front", "cron"],
-  ["--zone <zone>", "time zone of all times, such as Europe/Berlin; by default UTC", "zone"],
+  ["--zone <zone>", "time zone, such as Europe/Berlin; by default UTC. --every ignores it", "zone"],
   ["--every <duration>", "time between two calls, such as 10m", "every"],
   ["--offset <duration>", "moves the times of --every", "offset"],
   ["--start <time>", "first time that may be due", "start"],
