@@ -37,6 +37,7 @@ afterAll(async () => {
 const stet = (words: string) => runCommand(`${words} --yes --admin ${server.adminAPIBaseUrl()}`);
 const urlOf = (path: string) =>
   `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/${path}`;
+const inMinutes = (count) => new Date(server.time.now().getTime() + count * 60_000).toISOString();
 const passAnHour = () => server.time.advance({ hours: 1 });
 
 /** Serves a service with a scheduled job for each name. */
@@ -92,7 +93,6 @@ test("a moved schedule does not run for a new time before its drain", async () =
 });
 
 test("a renamed job with explicit times runs for those in the deploy, and no earlier one", async () => {
-  const inMinutes = (count) => new Date(server.time.now().getTime() + count * 60_000).toISOString();
   const times = { at: [inMinutes(5), inMinutes(70), inMinutes(300)], catch_up: "all" };
   await register({ Old: times });
   await passAnHour();
@@ -102,6 +102,24 @@ test("a renamed job with explicit times runs for those in the deploy, and no ear
   await register({ New: times });
 
   expect(calls).toEqual(["Old", "New"]);
+});
+
+test.each([
+  ["another job", "Mail", "Renamed"],
+  ["the same job", "Slow", "Slow"],
+])("an explicit time is made up if the drain has waited for %s", async (_, before, after) => {
+  const slow = { at: [inMinutes(5), inMinutes(3_000)] };
+  const due = before === "Slow" ? [...slow.at, inMinutes(63)] : [inMinutes(63)];
+  const times = { at: due, catch_up: "all", overlap: "allow" };
+  await register({ Slow: slow, [before]: times });
+  await server.time.advance({ minutes: 62 });
+  await drain({}, "--wait 1s");
+  await server.time.advance({ minutes: 4 });
+
+  await register({ [after]: times });
+  await server.time.advance({ hours: 2 });
+
+  expect(calls).toEqual(["Slow", after]);
 });
 
 test("the old code makes up the time after a deploy that was given up", async () => {

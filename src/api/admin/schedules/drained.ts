@@ -26,23 +26,23 @@ export function continuationMsOf(
   deleted: readonly ScheduleStep[],
 ): number | undefined {
   if (declared === undefined) return undefined;
-  const { timing } = declared;
-  if (stored !== undefined) return continuationAfter(stored, timing);
+  if (stored !== undefined) {
+    const endMs = drainedUpToMs(stored);
+    if (endMs === undefined || hasTimes(stored, declared.timing)) return endMs;
+    // The end may be as early as the last run, and new times before the drain were never due.
+    return Math.max(endMs, stored.modifiedAtMs);
+  }
   const ends = deleted
     .flatMap((step) => step.stored ?? [])
-    .filter(({ definition }) => mayBeSameTiming(definition.timing, timing))
-    .flatMap((old) => continuationAfter(old, timing) ?? []);
+    .filter((old) => hasTimes(old, declared.timing))
+    .flatMap((old) => drainedUpToMs(old) ?? []);
   return ends.length === 0 ? undefined : Math.max(...ends);
 }
 
-function continuationAfter(old: ScheduleStatus, timing: ScheduleTiming): number | undefined {
-  const endMs = drainedUpToMs(old);
-  if (endMs === undefined || isSameTiming(old.definition.timing, timing)) return endMs;
-  // The end may be as early as the last run, and new times before the drain were never due.
-  return Math.max(endMs, old.modifiedAtMs);
-}
-
-/** The drain replaces explicit times, so any others may be the same. */
-function mayBeSameTiming(drained: ScheduleTiming, declared: ScheduleTiming): boolean {
-  return drained.kind === "dates" ? declared.kind === "dates" : isSameTiming(drained, declared);
+/** The drain adds its end to explicit times, so only the later ones are compared. */
+function hasTimes({ definition }: ScheduleStatus, timing: ScheduleTiming): boolean {
+  const { endMs = 0 } = definition;
+  const later = (each: ScheduleTiming) =>
+    each.kind === "dates" ? { ...each, timesMs: each.timesMs.filter((ms) => ms > endMs) } : each;
+  return isSameTiming(later(definition.timing), later(timing));
 }

@@ -96,7 +96,7 @@ async function stop({ client }: CommandRun, schedule: ScheduleReply): Promise<vo
   if (next === null) return;
   const headers = { ...definition.headers, [DRAINED_HEADER]: "true" };
   // A node refuses an end before the first due time.
-  const at = definition.at && [end];
+  const at = definition.at && [end, ...definition.at];
   const body = { ...definition, headers, at, start: undefined, end };
   await sendScheduleRequest(client, pathOf(name), { method: "PUT", query: { revision }, body });
 }
