@@ -96,7 +96,6 @@ class Planner {
     const { table, nodes } = input;
     this.#nodes = new Map(nodes.map((node) => [node.nodeId, node]));
     const eligible = nodes.filter((node) => node.isEligible);
-    this.#eligible = eligible.filter((node) => !node.isGone);
     // Count dead nodes too, so that losing a node makes partitions replace their replicas on it,
     // and never lowers their target number of replicas.
     this.#voterCount = voterCountFor(table.replication, machineCount(eligible));
@@ -104,6 +103,11 @@ class Planner {
       for (const { nodeId } of partition.replicas) this.#addLoad(nodeId, 1);
       this.#countChanges(partition);
     }
+    // An empty node may have started from the wrong directory, and must then get no only copy.
+    const shunsEmpty = this.#voterCount === 1 && table.partitions.some((one) => this.#isLost(one));
+    const isEmpty = ({ nodeId }: PlacementNode) =>
+      table.partitions.every(({ replicas }) => replicas.every((one) => one.nodeId !== nodeId));
+    this.#eligible = eligible.filter((node) => !node.isGone && !(shunsEmpty && isEmpty(node)));
   }
 
   plan(): PlacementTable | undefined {
@@ -115,10 +119,8 @@ class Planner {
       if (!pruned.isPlacementFrozen && this.#voterCount > 0) this.#improve(pruned, group);
       this.#keepNeeded(this.#changed.get(pruned.partitionId) ?? pruned, group);
     }
-    // A node that has started from the wrong directory must not get the only copy of anything.
-    const mayBalance = !table.partitions.some((partition) => this.#isLost(partition));
-    if (mayBalance && this.#changed.size === 0) this.#spread();
-    if (mayBalance && this.#changed.size === 0) this.#fillEvenly();
+    if (this.#changed.size === 0) this.#spread();
+    if (this.#changed.size === 0) this.#fillEvenly();
     if (this.#changed.size === 0) return undefined;
     const partitions = table.partitions.map(
       (partition) => this.#changed.get(partition.partitionId) ?? partition,

@@ -216,7 +216,9 @@ describe("a directory", () => {
     await third.stop();
     const [stray] = harness.add("stray") as [TestNode];
     await stray.start({ nodeName: "n3", timing: { nameTakenMs: 10_000 } });
-    await sleep(5_000);
+    await sleep(3_000);
+    await first.ask("nodes.setWorkerState", { nodeId: second.nodeId, workerState: "draining" });
+    await until(() => second.running.partitions().length === 0, "the drain");
     expect(stray.running.partitions().length).toBe(0);
     const strayId = stray.nodeId;
     await stray.stop();
