@@ -27,3 +27,8 @@ export function cancelNodeTimers(): void {
   for (const call of pending) call.cancel();
   pending.clear();
 }
+
+/** Unlike the count of fake timers, this has none that other packages renew in a shared process. */
+export function countNodeTimers(): number {
+  return pending.size;
+}

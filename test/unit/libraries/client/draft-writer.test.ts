@@ -1,6 +1,7 @@
 // Method: time is virtual, and `fetch` is a node that accepts every request after a round trip.
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { DraftWriter } from "#libraries/client/draft-writer";
+import { cancelNodeTimers, countNodeTimers } from "../../../node-timers.ts";
 
 const ROUND_TRIP_MS = 4;
 
@@ -51,17 +52,19 @@ test("the messages of a slow producer do not wait", async () => {
 });
 
 test("the first token leaves with the message that announces it, and a flush at once", async () => {
+  cancelNodeTimers();
   writer.append("start");
   writer.append("a");
   await vi.advanceTimersByTimeAsync(20);
   writer.append("b");
+  expect(countNodeTimers()).toBe(1);
   await Promise.all([writer.flush(), vi.advanceTimersByTimeAsync(ROUND_TRIP_MS)]);
 
   expect(requests).toEqual([
     { atMs: 0, messages: ["start", "a"] },
     { atMs: 20, messages: ["b"] },
   ]);
-  expect(vi.getTimerCount()).toBe(0);
+  expect(countNodeTimers()).toBe(0);
 });
 
 test("a megabyte takes two round trips, without a pause between them", async () => {
