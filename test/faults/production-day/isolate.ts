@@ -1,6 +1,8 @@
 /** Puts a whole run into namespaces of its own, so that it cannot reach or change the machine. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { getPriority } from "node:os";
 import process from "node:process";
 import { ISOLATION_MARK } from "#fixtures/loopback";
 import { UsageError } from "#fixtures/usage-error";
@@ -9,6 +11,7 @@ import { canCreateNetworks, ISOLATION_FLAGS } from "../failover/network.ts";
 import { Harness } from "../harness.ts";
 
 const FOLDER = "STET_PRODUCTION_DAY_FOLDER";
+const NICENESS = -5;
 
 /**
  * Starts a command in a session of its own, and with a higher priority where that is allowed. Real
@@ -16,9 +19,26 @@ const FOLDER = "STET_PRODUCTION_DAY_FOLDER";
  */
 export const WITH_PRIORITY = [
   ...["setsid", "sh", "-c"],
-  '{ echo -5 >/proc/self/autogroup; renice -5 -p $$; } >/dev/null 2>&1; exec "$@"',
+  `{ echo ${NICENESS} >/proc/self/autogroup; renice ${NICENESS} -p $$; } ` +
+    '>/dev/null 2>&1; exec "$@"',
   "sh",
 ];
+
+/**
+ * With `worker.threads`, a machine starts each node in a new session. That inherits the niceness,
+ * but Linux weighs the session's scheduling group, which begins without any priority.
+ */
+function raiseNewSessions(): void {
+  for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
+    const group = `/proc/${pid}/autogroup`;
+    try {
+      if (getPriority(Number(pid)) === NICENESS && readFileSync(group, "utf8").endsWith(" 0\n"))
+        writeFileSync(group, `${NICENESS}`);
+    } catch {
+      // The process has ended, or this kernel has no such groups.
+    }
+  }
+}
 
 /**
  * Starts this program again in new namespaces, where it calls `run` with a temporary folder.
@@ -28,7 +48,11 @@ export const WITH_PRIORITY = [
  */
 export async function isolated(run: (folder: string) => Promise<number>): Promise<number> {
   const given = process.env[FOLDER];
-  if (given !== undefined) process.exit(await run(given));
+  if (given !== undefined) {
+    // This /proc lists only the processes of the run.
+    setInterval(raiseNewSessions, 1_000).unref();
+    process.exit(await run(given));
+  }
   if (!canCreateNetworks()) {
     throw new UsageError("The production day needs Linux with unshare, ip and user namespaces");
   }
