@@ -36,6 +36,8 @@ export async function startProvider(choose: (part: string) => string) {
     const name = choose(request.url?.split("/")[1] ?? "");
     await answer(CASES.find((each) => each.name === name) ?? { status: 200 }, response);
   });
+  // After Node's 5 s, a starved client may send on a connection that has just been closed.
+  server.keepAliveTimeout = 600_000;
   await once(server.listen(0, "127.0.0.1"), "listening");
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
