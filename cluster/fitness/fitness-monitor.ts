@@ -298,18 +298,21 @@ export class FitnessMonitor implements Fitness, VitalsExchange {
     });
   }
 
-  /** Returns the figure of the worst link among the best ones that make a majority of machines. */
+  /**
+   * Returns the figure of the worst machine among the best ones that make a majority. A machine has
+   * the mean of its links, since loss is random, and the best of many links always looks good.
+   */
   #secondsOfQuorum(
     others: readonly JudgedNode[],
     ownMachine: string,
     figure: "lateSeconds" | "confirmedSeconds",
   ): number {
-    const best = new Map<string, number>();
-    for (const { nodeId, machine } of others) {
-      const late = this.#peers.get(nodeId)?.link[figure] ?? 0;
-      if (machine !== ownMachine) best.set(machine, Math.min(late, best.get(machine) ?? late));
-    }
-    return [...best.values()].sort((left, right) => left - right)[(best.size - 1) >> 1] ?? 0;
+    const remote = others.filter(({ machine }) => machine !== ownMachine);
+    const means = [...Map.groupBy(remote, ({ machine }) => machine).values()].map((nodes) => {
+      const figures = nodes.map(({ nodeId }) => this.#peers.get(nodeId)?.link[figure] ?? 0);
+      return Math.floor(figures.reduce((sum, each) => sum + each) / figures.length);
+    });
+    return means.sort((left, right) => left - right)[(means.length - 1) >> 1] ?? 0;
   }
 
   /** Pings are prompt on a thin link that carries nothing, so it must pass a probe first. */

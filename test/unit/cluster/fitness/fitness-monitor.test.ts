@@ -358,6 +358,23 @@ test.each([
   expect(monitor.vitals().lateSeconds).toBe(seconds);
 });
 
+test.each([
+  ["every link loses packets, and one has been lucky", [2, 3, 4, 5], [3, 4, 5], "link"],
+  ["only the links to one machine do", [2, 3], [2, 3], undefined],
+  ["one node of each machine does", [2, 4], [2, 4], undefined],
+])("with two nodes on each machine, if %s", (_, first, later, cause) => {
+  const { monitor, hear, pass, noteGaps } = startOn("abbcc");
+  hear();
+
+  for (const ids of [first, later])
+    pass(4, () => {
+      noteGaps(ids);
+      hear();
+    });
+
+  expect(monitor.unfitness?.cause).toBe(cause);
+});
+
 describe("a node's disk", () => {
   test("that hangs for 4 s keeps it from leading until it has been well for 30 s", () => {
     const { monitor, node, logged, reported, hear, pass } = start();
