@@ -20,6 +20,9 @@ ln -s ../lib/npm/bin/npm-cli.js "$work/node/bin/npm"
 cp "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$work/node/authorities.crt"
 base=$(buildah from --pull-never docker.io/library/debian:bookworm-slim)
 buildah add "$base" "$work/node" /usr/local
+# Node needs this library, so its own image has it.
+atomic=$(ldd "$work/node/bin/node" | awk '$1 == "libatomic.so.1" { print $3 }')
+buildah add "$base" "$(realpath "$atomic")" /usr/lib/libatomic.so.1
 buildah config --env NODE_EXTRA_CA_CERTS=/usr/local/authorities.crt \
   --env "npm_config_registry=$(npm config get registry)" "$base"
 buildah commit --rm "$base" docker.io/library/node:26-bookworm-slim
