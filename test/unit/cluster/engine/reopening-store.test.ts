@@ -102,7 +102,7 @@ test.each([
 
   const opened = openDespiteDeletions(open, () => []).then(() => "open");
 
-  expect(await opened.catch(() => "failed")).toBe(outcome);
+  expect(await opened.catch(({ message }) => message === text && "failed")).toBe(outcome);
   expect(open).toHaveBeenCalledTimes(count);
 });
 

@@ -153,3 +153,23 @@ test.each([
     expect(replan(states, before, count, group)).toBe(planned);
   },
 );
+
+test.each([
+  { nodeCopies: 1, state: "removed", getsReplicas: false },
+  { nodeCopies: 1, state: "lost", getsReplicas: true },
+  { nodeCopies: 2, state: "removed", getsReplicas: true },
+])(
+  "with $nodeCopies copies and a partition on $state nodes, an empty node gets some: $getsReplicas",
+  ({ nodeCopies, state, getsReplicas }) => {
+    const model = modelOf(6, [""], nodeCopies);
+    const gone = model.nodesOf(0);
+    const [drained] = [1, 2, 3, 4, 5, 6].filter((nodeId) => !gone.includes(nodeId));
+    model.nodes = placementNodes(7);
+    for (const nodeId of gone) model.change(nodeId, STATES[state]);
+    model.change(drained, STATES.draining);
+
+    model.plan();
+
+    expect(model.loads().at(-1) > 0).toBe(getsReplicas);
+  },
+);

@@ -11,6 +11,7 @@ import {
   partitionRange,
   readImageBlocks,
   restorePartition,
+  verifyImage,
 } from "#runtime/partition-store/index";
 import { encodeImageBlock } from "../../../../../src/runtime/partition-store/image/image-blocks.ts";
 
@@ -70,6 +71,14 @@ test("a store that may not compress gets the original values", async () => {
   await restorePartition(copy.engine, PARTITION_ID, await imageOf(source.engine));
 
   expect(await digestOf(copy.disk)).toBe(source.digest);
+});
+
+test("a check passes an image on as it is", async () => {
+  const { index, chunks } = await imageOf((await filledStore()).engine);
+
+  const passed = await Array.fromAsync(verifyImage(chunks, index));
+
+  expect(Buffer.concat(passed).equals(Buffer.concat(chunks))).toBe(true);
 });
 
 test("a value that cannot be decompressed enters no image", async () => {
