@@ -7,10 +7,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { openRocksDbEngine, openRocksDbReader, WriteBatch } from "#engine";
 
-const OPENS = 600;
+/** An open reads the history of all flushes, so each round takes a new store. */
+const ROUNDS = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
+const OPENS = 60;
 const keyOf = (number: number) => Buffer.from(`k${number}`);
 
-test("a reader has every row that was written before it opened", async () => {
+test.each(ROUNDS)("a reader has every row that was written before it opened (%i)", async () => {
   const folder = mkdtempSync(join(tmpdir(), "stet-reader-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const engine = await openRocksDbEngine(folder);
