@@ -9,27 +9,29 @@ const VALUES = {
   "an error with a list as its stack": () => Object.assign(new Error("no"), { stack: ["at a"] }),
   "an object without a prototype": () => Object.create(null),
 };
-const ROWS = Object.keys(VALUES).flatMap((value) =>
-  ["step", "run", "code", "bounded step", "bounded run"].map((place) => ({ value, place })),
+const ROWS = Object.entries(VALUES).flatMap(([value, make]) =>
+  ["step", "run", "code", "bounded step", "bounded run"].map((place) => ({ value, make, place })),
 );
 
-test.each(ROWS)("$value, thrown in $place, keeps its bound", async ({ value, place }) => {
+test.each(ROWS)("$value, thrown in $place, keeps its bound", async ({ make, place }) => {
   let runs = 0;
   const action = () => {
     runs++;
-    throw VALUES[value]();
+    throw make();
   };
-  const [method, isBounded] = [place.split(" ").at(-1), place.startsWith("bounded")];
+  const isBounded = place.startsWith("bounded");
   const options = isBounded ? { maxRetryAttempts: 3 } : {};
-  const go = stet.handler(isBounded ? {} : { retry: { maxAttempts: 3 } }, async (context) =>
-    place === "code" ? action() : await context[method]("ask", action, options),
-  );
+  const go = stet.handler(isBounded ? {} : { retry: { maxAttempts: 3 } }, async (context) => {
+    if (place.endsWith("step")) await context.step("ask", action, options);
+    else if (place.endsWith("run")) await context.run("ask", action, options);
+    else action();
+  });
   const jobs = stet.service({ name: "Jobs", scope: "none", handlers: { go } });
   const server = await TestServer.start({ services: [jobs], logger: () => undefined });
   onTestFinished(() => server.stop());
   const client = connect({ url: server.baseUrl() });
 
-  const sent = await client.service("Jobs").send.go();
+  const sent = await client.service<typeof jobs>("Jobs").send.go();
   await server.time.advance("2h");
 
   expect([(await client.invocation(sent).status()).state, runs]).toEqual(["failed", 3]);

@@ -37,7 +37,8 @@ afterAll(async () => {
 const stet = (words: string) => runCommand(`${words} --yes --admin ${server.adminAPIBaseUrl()}`);
 const urlOf = (path: string) =>
   `http://127.0.0.1:${(endpoint.address() as AddressInfo).port}/${path}`;
-const inMinutes = (count) => new Date(server.time.now().getTime() + count * 60_000).toISOString();
+const inMinutes = (count: number) =>
+  new Date(server.time.now().getTime() + count * 60_000).toISOString();
 const passAnHour = () => server.time.advance({ hours: 1 });
 
 /** Serves a service with a scheduled job for each name. */

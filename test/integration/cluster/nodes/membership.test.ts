@@ -203,7 +203,7 @@ describe("a directory", () => {
 
   test("that a node starts from by mistake gets no partition's only copy", async () => {
     harness = new NodeHarness();
-    const [first, second, third] = harness.add("n1", "n2", "n3");
+    const [first, second, third] = harness.add("n1", "n2", "n3") as [TestNode, TestNode, TestNode];
     const options = { partitionCount: 9, defaultReplication: { nodeCopies: 1, zoneCopies: 1 } };
     await Promise.all([
       first.start({ ...options, autoProvision: true }),
@@ -222,7 +222,9 @@ describe("a directory", () => {
     expect(stray.running.partitions().length).toBe(0);
     const strayId = stray.nodeId;
     await stray.stop();
-    await until(() => !first.running.membership.nodes().find((n) => n.nodeId === strayId).isAlive);
+    await until(() =>
+      first.running.membership.nodes().some((node) => node.nodeId === strayId && !node.isAlive),
+    );
 
     await third.start();
 

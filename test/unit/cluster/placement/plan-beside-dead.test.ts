@@ -163,13 +163,13 @@ test.each([
   ({ nodeCopies, state, getsReplicas }) => {
     const model = modelOf(6, [""], nodeCopies);
     const gone = model.nodesOf(0);
-    const [drained] = [1, 2, 3, 4, 5, 6].filter((nodeId) => !gone.includes(nodeId));
+    const [drained = 0] = [1, 2, 3, 4, 5, 6].filter((nodeId) => !gone.includes(nodeId));
     model.nodes = placementNodes(7);
-    for (const nodeId of gone) model.change(nodeId, STATES[state]);
-    model.change(drained, STATES.draining);
+    for (const nodeId of gone) model.change(nodeId, { ...STATES[state] });
+    model.change(drained, { isEligible: false });
 
     model.plan();
 
-    expect(model.loads().at(-1) > 0).toBe(getsReplicas);
+    expect(model.loads().at(-1) !== 0).toBe(getsReplicas);
   },
 );

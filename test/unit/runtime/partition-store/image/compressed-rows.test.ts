@@ -1,4 +1,5 @@
 // Large values pass from one store to another in the form in which they are stored.
+import { Readable } from "node:stream";
 import { expect, test, vi } from "vitest";
 import { type KeyValueEngine, MemoryEngine, WriteBatch, withCompression } from "#engine";
 import { padWithNoise } from "#fixtures/noise";
@@ -76,7 +77,7 @@ test("a store that may not compress gets the original values", async () => {
 test("a check passes an image on as it is", async () => {
   const { index, chunks } = await imageOf((await filledStore()).engine);
 
-  const passed = await Array.fromAsync(verifyImage(chunks, index));
+  const passed = await Array.fromAsync(verifyImage(Readable.from(chunks), index));
 
   expect(Buffer.concat(passed).equals(Buffer.concat(chunks))).toBe(true);
 });

@@ -114,7 +114,7 @@ test.each([10, 100, 1_000])(
   (pauseMs) => {
     const fleet = [start({ callMs: 5 }), start({ failsEvery: 1 })];
     run(fleet, 10_000, pauseMs);
-    for (const failure of ["failed", "failed"]) fleet[0].worker.noteOutcome(failure);
+    for (const failure of ["failed", "failed"]) fleet[0]?.worker.noteOutcome(failure);
 
     expect(run(fleet, 15_000, pauseMs)[1]).toBeLessThan(3);
   },
@@ -123,16 +123,17 @@ test.each([10, 100, 1_000])(
 test("a provider that fails one call in ten by chance does not gather the load on few workers", () => {
   const random = new SimRandom(1);
   const fleet = Array.from({ length: 10 }, () => start());
-  const calls = [];
+  const calls: Worker[] = [];
   let [busiest, samples] = [0, 0];
   for (nowMs = 0; nowMs < 300_000; nowMs += 10) {
     if (calls.length === 20) {
-      const [ended] = calls.splice(random.nextBelow(calls.length), 1);
+      const [ended] = calls.splice(random.nextBelow(calls.length), 1) as [Worker];
       ended.end();
       ended.noteOutcome(random.oneIn(10) ? "failed" : undefined);
     }
-    calls.push(chooseWorker(fleet, nowMs).worker);
-    calls.at(-1).begin();
+    const chosen = (chooseWorker(fleet, nowMs) as Process).worker;
+    chosen.begin();
+    calls.push(chosen);
     busiest += Math.max(...fleet.map(({ worker }) => worker.openCalls));
     samples += 1;
   }
