@@ -21,12 +21,16 @@ test.each(ROWS)("$value, thrown in $place, keeps its bound", async ({ make, plac
   };
   const isBounded = place.startsWith("bounded");
   const options = isBounded ? { maxRetryAttempts: 3 } : {};
-  const go = stet.handler(isBounded ? {} : { retry: { maxAttempts: 3 } }, async (context) => {
+  const handle = async (context: stet.Context<string | undefined>) => {
     if (place.endsWith("step")) await context.step("ask", action, options);
     else if (place.endsWith("run")) await context.run("ask", action, options);
     else action();
+  };
+  const jobs = stet.service({
+    name: "Jobs",
+    scope: "none",
+    handlers: { go: stet.handler(isBounded ? {} : { retry: { maxAttempts: 3 } }, handle) },
   });
-  const jobs = stet.service({ name: "Jobs", scope: "none", handlers: { go } });
   const server = await TestServer.start({ services: [jobs], logger: () => undefined });
   onTestFinished(() => server.stop());
   const client = connect({ url: server.baseUrl() });
