@@ -101,7 +101,8 @@ class DraftWriter:
     def append(self, message: object, /) -> None:
         self._ending.raise_if_aborted()
         if not _is_running(self._loop):
-            raise TypeError("append needs the step's event loop: make the step's function async")
+            advice = "make the step's function async"
+            raise FinalRefusalError(f"append needs the step's event loop: {advice}")
         if self._queued_bytes > _QUEUED_BYTES_MAX:
             bound = f"At most {_QUEUED_BYTES_MAX} bytes of messages can wait for Stet"
             raise BufferError(f"{bound}: await flush() between appends")

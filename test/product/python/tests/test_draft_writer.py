@@ -175,7 +175,7 @@ def test_another_server_fails_only_the_attempt_and_is_not_quoted(sent: bytes, pr
 
 def test_the_queue_has_a_bound_and_no_thread_may_append() -> None:
     async def flood(draft: DraftWriter) -> None:
-        with pytest.raises(TypeError, match="make the step's function async"):
+        with pytest.raises(FinalRefusalError, match="make the step's function async"):
             await asyncio.to_thread(draft.append, "a")
         for _ in range(18):
             draft.append("x" * 2**20)

@@ -323,6 +323,19 @@ def test_a_message_that_stet_refuses_fails_its_step_once(stet_server: Server) ->
     assert (failure[:22], runs) == ("Stet refuses the step:", [1])
 
 
+def test_a_plain_def_that_appends_fails_its_step_once(stet_server: Server) -> None:
+    runs = []
+
+    def ask(draft: stet.Draft[str]) -> Any:
+        runs.append(1)
+        draft.append("paid for")
+
+    failure = play(stet_server, lambda ctx: failure_of(ctx.stream("a").run("ask", ask))).result()
+
+    assert failure.endswith("make the step's function async")
+    assert runs == [1]
+
+
 def test_misuses_say_what_is_wrong(stet_server: Server) -> None:
     async def script(ctx: stet.ObjectContext) -> object:
         async def inside(use: Callable[[], Awaitable[object]]) -> str:
