@@ -115,5 +115,6 @@ export const CODE_SCHEDULE_SET = "stet.code";
 /**
  * `stet schedules drain` gives a declared schedule an end, and this header. The header tells the
  * next registration that the times since then are still owed, unlike those after an operator's end.
+ * Its value is the first due time that the drain has prevented.
  */
 export const DRAINED_HEADER = "x-drained-for-deploy";

@@ -93,6 +93,18 @@ test("a moved schedule does not run for a new time before its drain", async () =
   expect(calls).toEqual(["Old"]);
 });
 
+test("a job whose future start the deploy drops runs for no time before its drain", async () => {
+  const next = { New: { ...HOURLY, catch_up: "all" } };
+  await register({ Old: { ...HOURLY, start: inMinutes(3_000) } });
+  await server.time.advance({ hours: 3 });
+  await drain(next);
+  await passAnHour();
+
+  await register(next);
+
+  expect(calls).toEqual(["New"]);
+});
+
 test("a renamed job with explicit times runs for those in the deploy, and no earlier one", async () => {
   const times = { at: [inMinutes(5), inMinutes(70), inMinutes(300)], catch_up: "all" };
   await register({ Old: times });

@@ -6,14 +6,17 @@ import type { ScheduleStep } from "./plan-declared.ts";
 /** Returns the time up to which a drained schedule has handled its due times, if it is drained. */
 export function drainedUpToMs(stored: ScheduleStatus | undefined): number | undefined {
   if (stored === undefined || stored.next !== undefined) return undefined;
-  const { definition, running, waiting, results } = stored;
-  const isDrained = definition.call.headers.some(([name]) => name === DRAINED_HEADER);
-  if (!isDrained || definition.endMs === undefined) return undefined;
+  const { definition, running, waiting, results, modifiedAtMs } = stored;
+  const [, first = ""] = definition.call.headers.find(([name]) => name === DRAINED_HEADER) ?? [];
+  const firstMs = Date.parse(first);
+  if (Number.isNaN(firstMs) || definition.endMs === undefined) return undefined;
+  // The drain drops a future `start`, before which no time is owed.
+  const owedAfterMs = Math.min(firstMs - 1, modifiedAtMs);
   // A time may have come due between the command's read and its write.
   const handled = [...running, ...waiting, ...results]
     .filter(({ cause }) => cause !== "trigger")
     .map((each: { dueMs: number; untilMs?: number | undefined }) => each.untilMs ?? each.dueMs);
-  return Math.max(definition.endMs, ...handled);
+  return Math.max(definition.endMs, owedAfterMs, ...handled);
 }
 
 /**

@@ -94,7 +94,7 @@ function hasHandler(services: readonly ServiceReply[], call: string): boolean {
 async function stop({ client }: CommandRun, schedule: ScheduleReply): Promise<void> {
   const { name, next, definition, revision, modified_at: end } = schedule;
   if (next === null) return;
-  const headers = { ...definition.headers, [DRAINED_HEADER]: "true" };
+  const headers = { ...definition.headers, [DRAINED_HEADER]: next };
   // A node refuses an end before the first due time.
   const at = definition.at && [end, ...definition.at];
   const body = { ...definition, headers, at, start: undefined, end };
