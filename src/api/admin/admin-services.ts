@@ -215,7 +215,7 @@ export interface AdminServices {
   readonly awaitLimits: RuleServices["awaitLimits"];
   /** The OpenAPI document of a service on the ingress, as a JSON value. */
   readonly openApiOf: (revision: ServiceRevision) => unknown;
-  readonly adminOpenApi: () => unknown;
+  readonly adminOpenApi: () => Promise<unknown>;
   readonly versionInfo: VersionInfo;
   readonly clusterHealth: () => ClusterHealth;
   readonly askService: CallNodeService;

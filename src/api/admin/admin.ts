@@ -120,6 +120,7 @@ export function createAdmin(options: AdminOptions): Admin {
     live.noteChange();
   });
   options.caches.onDrop(() => live.forget());
+  let openApi: Promise<unknown> | undefined;
   const services: AllAdminServices = {
     ...options,
     board,
@@ -130,7 +131,10 @@ export function createAdmin(options: AdminOptions): Admin {
     trends: new FailureCauseTrends(),
     pause: options.pause ?? ((durationMs) => sleep(durationMs)),
     noteDeploymentChange: () => removed?.noteChange(),
-    adminOpenApi: () => adminOpenApi(ALL_ROUTES, options.versionInfo.ownVersion),
+    adminOpenApi() {
+      openApi ??= adminOpenApi(ALL_ROUTES, options.versionInfo.ownVersion);
+      return openApi;
+    },
   };
   const webUi = new WebUi(options.webUiFolder, () => options.introspection?.prepare());
   const server = new AdminServer(services, webUi, options);

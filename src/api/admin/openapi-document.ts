@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { z } from "zod";
 import type { Route } from "./route.ts";
 
@@ -25,13 +26,17 @@ const ERROR_DESCRIPTIONS: Readonly<Record<number, string>> = {
   503: "Not available at present",
 };
 
-/** Describes the admin API as OpenAPI 3.1, from the routes themselves. */
-export function adminOpenApi(routes: readonly Route[], version: string): JsonObject {
+/**
+ * Describes the admin API as OpenAPI 3.1, from the routes themselves. It yields after each route,
+ * since all schemas together would hold up calls for a tenth of a second.
+ */
+export async function adminOpenApi(routes: readonly Route[], version: string): Promise<JsonObject> {
   const paths: Record<string, Record<string, JsonObject>> = {};
   for (const route of routes) {
     paths[route.path] ??= {};
     const path = paths[route.path];
     if (path !== undefined) path[route.method.toLowerCase()] = describeRoute(route);
+    await nextTurn();
   }
   return {
     openapi: "3.1.0",

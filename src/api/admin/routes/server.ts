@@ -48,5 +48,5 @@ export const adminOpenApiRoute = route({
   tag: "openapi",
   replies: { 200: "OpenAPI 3.1 of this API" },
   records: "nothing",
-  handle: (_request, { adminOpenApi }) => ({ status: 200, json: adminOpenApi() }),
+  handle: async (_request, { adminOpenApi }) => ({ status: 200, json: await adminOpenApi() }),
 });

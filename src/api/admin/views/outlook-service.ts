@@ -34,6 +34,7 @@ import {
 const MINUTE_MS = 60_000;
 const MINUTES = 30;
 const SCHEDULES_MAX = 10_000;
+const NO_PAYLOAD = new Uint8Array(0);
 const CHANGES_MAX = 50;
 const CHANGES_MS = 7 * 24 * 60 * MINUTE_MS;
 const AUDIT_ENTRIES = 200;
@@ -235,9 +236,15 @@ function latest(changes: readonly RecentChange[], now: string): readonly RecentC
 async function readSchedules({ schedules }: AdminServices): Promise<readonly ScheduleStatus[]> {
   const found: ScheduleStatus[] = [];
   for await (const page of schedules({})) {
-    if (found.push(...page) >= SCHEDULES_MAX) break;
+    if (found.push(...page.map(withoutPayload)) >= SCHEDULES_MAX) break;
   }
   return found;
+}
+
+/** The overview shows no inputs, which could take gigabytes for all schedules together. */
+function withoutPayload(status: ScheduleStatus): ScheduleStatus {
+  const call = { ...status.definition.call, payload: NO_PAYLOAD };
+  return { ...status, definition: { ...status.definition, call } };
 }
 
 async function readTimers(
