@@ -1,37 +1,19 @@
 /** Parses JSON from clients, with a bound on the parsing cost. */
 import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { awaitBodyTimeSlice } from "#platform/listener/body-throttle";
+import { findJsonExcess, JSON_DEPTH_MAX } from "#platform/listener/json-excess";
 import { bodyTooLargeError } from "./body-size.ts";
 
-/** The maximum nesting depth of a request body. No valid request needs more than a few levels. */
-const DEPTH_MAX = 128;
-
 /**
- * Parses JSON, after checking its depth and number of values in a scan that allocates nothing.
+ * Parses JSON, after checking its depth and number of values.
  *
  * @throws SyntaxError, or AdminError `PAYLOAD_TOO_LARGE`
  */
 export function parseBoundedJson(text: string, valuesMax: number): unknown {
-  let depth = -1;
-  let valueCount = 0;
-  for (let at = 0; at < text.length; at++) {
-    const character = text[at];
-    if (character === '"') at = endOfString(text, at);
-    else if (character === "]" || character === "}") depth--;
-    else if (character === "[" || character === "{" || character === ",") {
-      if (++valueCount > valuesMax) throw bodyTooLargeError(`${valuesMax} values`);
-      if (character !== "," && ++depth > DEPTH_MAX) {
-        throw new SyntaxError(`nested deeper than ${DEPTH_MAX} levels`);
-      }
-    }
-  }
+  const excess = findJsonExcess(text, valuesMax);
+  if (excess === "values") throw bodyTooLargeError(`${valuesMax} values`);
+  if (excess === "depth") throw new SyntaxError(`nested deeper than ${JSON_DEPTH_MAX} levels`);
   return JSON.parse(text);
-}
-
-function endOfString(text: string, start: number): number {
-  let at = start + 1;
-  while (at < text.length && text[at] !== '"') at += text[at] === "\\" ? 2 : 1;
-  return at;
 }
 
 /** Matches the contents of a JSON string, up to its closing quote or an incomplete escape. */

@@ -9,9 +9,10 @@ export interface ProtoMessage<T> {
   encode(fields: Partial<T>): Buffer;
   /**
    * Decodes a message. Absent fields are omitted, and byte fields are views of `source`.
-   * @throws WireFormatError if the bytes are not such a message
+   * @param fieldsMax counts the fields of nested messages too, and each repetition
+   * @throws WireFormatError if the bytes are not such a message, or it has more fields
    */
-  decode(source: Uint8Array): Partial<T>;
+  decode(source: Uint8Array, fieldsMax?: number): Partial<T>;
 }
 
 let codec: typeof import("./proto-codec.ts") | undefined;
@@ -30,6 +31,6 @@ export function protoCodecOf<T extends object>(name: string): ProtoMessage<T> {
   };
   return {
     encode: (fields) => message().encode(fields),
-    decode: (source) => message().decode(source),
+    decode: (source, fieldsMax) => message().decode(source, fieldsMax),
   };
 }

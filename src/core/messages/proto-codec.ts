@@ -23,15 +23,28 @@ export function createMessageLookup(file: INamespace): Find {
     const type = root.lookupType(name);
     return {
       encode: (fields: Partial<T>) => type.encode(fields).finish() as Buffer,
-      decode(source: Uint8Array) {
+      decode(source: Uint8Array, fieldsMax = Number.POSITIVE_INFINITY) {
         try {
-          return type.toObject(type.decode(source), { longs: Number }) as Partial<T>;
+          const reader =
+            source.length > fieldsMax ? createBoundedReader(source, fieldsMax) : source;
+          return type.toObject(type.decode(reader), { longs: Number }) as Partial<T>;
         } catch (error) {
           throw new WireFormatError((error as Error).message, { cause: error });
         }
       },
     };
   };
+}
+
+function createBoundedReader(source: Uint8Array, fieldsMax: number): protobuf.Reader {
+  const reader = protobuf.Reader.create(source);
+  const readTag = reader.tag.bind(reader);
+  let count = 0;
+  reader.tag = () => {
+    if (++count > fieldsMax) throw new RangeError(`it has more than ${fieldsMax} fields`);
+    return readTag();
+  };
+  return reader;
 }
 
 /**

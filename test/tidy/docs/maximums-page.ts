@@ -47,6 +47,11 @@ const CALLS: readonly Limit[] = [
     "PAYLOAD_TOO_LARGE",
   ],
   [
+    "fields of a built-in gRPC request",
+    ["src/api/ingress/grpc/ingress-message.ts", "FIELDS_MAX"],
+    "INVALID_ARGUMENT",
+  ],
+  [
     "headers of a call",
     ["src/api/ingress/http1/request-head.ts", "HEADERS_COUNT_MAX"],
     "HEADERS_TOO_LARGE",

@@ -21,6 +21,7 @@ const EXEMPT: Readonly<Record<string, readonly string[]>> = {
   "only malformed input or a defect reaches it": [
     "cluster/compression/compress.ts COMPRESSED_BYTES_MAX",
     "src/api/ingress/http/request-path.ts SLASHES_MAX",
+    "src/api/ingress/http/target-body.ts VALUES_MAX",
     "src/api/ingress/http1/request-head.ts LENGTH_DIGITS_MAX",
     "src/api/ingress/http1/request-parser.ts EMPTY_LINES_MAX",
     "src/api/ingress/http1/request-parser.ts TRAILER_BYTES_MAX",

@@ -112,7 +112,7 @@ objects in one listing of an object store
 `);
 
 export const ADMIN_REQUESTS = rows(`
-levels of JSON in a body | ${ADMIN}/bounded-json.ts | DEPTH_MAX
+levels of JSON in a body | src/platform/listener/json-excess.ts | JSON_DEPTH_MAX
 ids in a batch or a bulk delete | ${ADMIN}/batch.ts | BATCH_IDS_MAX
 invocations, objects or streams in a page | ${ROUTES}/invocation-lists.ts | LIMIT_MAX
 invocations whose payloads one request reads | ${ROUTES}/view-result.ts | IDS_MAX

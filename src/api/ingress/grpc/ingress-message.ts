@@ -3,6 +3,12 @@ import { WireFormatError } from "#base/byte-reader";
 import { type ProtoMessage, protoCodecOf } from "#core/messages/message";
 import { IngressError } from "#runtime/submit/ingress-error";
 
+/**
+ * Decoding holds up all calls of the node, and its time depends on the number of fields. A payload
+ * is one field, and an entry of metadata three.
+ */
+const FIELDS_MAX = 50_000;
+
 /** Returns the codec of a message in `stet.ingress.v1`. */
 export function ingressMessageCodec<T extends object>(name: string): ProtoMessage<T> {
   return clientMessageCodec(protoCodecOf<T>(`stet.ingress.v1.${name}`));
@@ -10,7 +16,7 @@ export function ingressMessageCodec<T extends object>(name: string): ProtoMessag
 
 /** Wraps a codec so that `decode` throws an `IngressError` for malformed input. */
 export function clientMessageCodec<T>({ encode, decode }: ProtoMessage<T>): ProtoMessage<T> {
-  return { encode, decode: (source) => decodeClientMessage(() => decode(source)) };
+  return { encode, decode: (source) => decodeClientMessage(() => decode(source, FIELDS_MAX)) };
 }
 
 /**

@@ -1,5 +1,6 @@
 import { decodeText } from "#base/decode-text";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
+import { findJsonExcess } from "#platform/listener/json-excess";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { EndUser } from "#security/auth/end-user";
 import { type ResultTarget, resultTargetOf, resultTargetOfId } from "./attach.ts";
@@ -49,12 +50,16 @@ function scopeOf(fields: Fields): string | undefined {
 
 function parseJson(body: Uint8Array): unknown {
   try {
-    return JSON.parse(decodeText(body));
+    const text = decodeText(body);
+    if (findJsonExcess(text, VALUES_MAX) === undefined) return JSON.parse(text);
+    throw new SyntaxError("too many values, or nested too deeply");
   } catch (error) {
     throw invalid(body.length === 0 ? EMPTY_JSON : (error as Error).message);
   }
 }
 
+/** A valid body has a handful, and anyone may send this request. */
+const VALUES_MAX = 10_000;
 const EMPTY_JSON = "EOF while parsing a value at line 1 column 0";
 
 function invalid(reason: string): Error {

@@ -29,3 +29,25 @@ test.each([
     expect.objectContaining({ code: "INVALID_ARGUMENT" }),
   );
 });
+
+const emptyFields = (count: number) => Buffer.alloc(2 * count, Uint8Array.of(0x0a, 0));
+
+test("a message may have 50,000 fields, and no more", () => {
+  expect(target.decode(emptyFields(50_000))).toEqual({ service: "" });
+  expect(() => target.decode(emptyFields(50_001))).toThrow("more than 50000 fields");
+});
+
+test("the fields of a nested message count too", () => {
+  const call = ingressMessageCodec<{ target: object }>("CallRequest");
+  // The first field is the target, and has 100,000 bytes.
+  const sent = Buffer.concat([Buffer.from("0aa08d06", "hex"), emptyFields(50_000)]);
+
+  expect(() => call.decode(sent)).toThrow(expect.objectContaining({ code: "INVALID_ARGUMENT" }));
+  expect(() => call.decode(sent)).toThrow("more than 50000 fields");
+});
+
+test("a long text is one field", () => {
+  const key = "k".repeat(500_000);
+
+  expect(target.decode(target.encode({ key }))).toEqual({ key });
+});

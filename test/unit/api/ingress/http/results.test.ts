@@ -175,6 +175,18 @@ describe("lookup", () => {
       expect(attach.message).toBe(`invalid request body: ${reason}`);
     });
   }
+
+  test.each([
+    ["brackets in a text", `"${"[,".repeat(20_000)}"`, 200],
+    ["9,000 values", `[${"1,".repeat(9_000)}1]`, 200],
+    ["11,000 values", `[${"1,".repeat(11_000)}1]`, 400],
+    ["200 levels", `${"[".repeat(200)}${"]".repeat(200)}`, 400],
+  ])("an unknown field with %s", async (_, value, status) => {
+    const body = `{"target":"workflow","workflowName":"Flow","workflowKey":"w1","more":${value}}`;
+    const harness = new Harness({ environment: { requestBytesMax: 1_000_000 } });
+
+    expect((await harness.send("POST", "/restate/lookup", { body })).status).toBe(status);
+  });
 });
 
 describe("awakeables", () => {
