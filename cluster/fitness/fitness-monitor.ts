@@ -188,7 +188,8 @@ export class FitnessMonitor implements Fitness, VitalsExchange {
     const others = this.#closePeers(node, peers);
     const machine = machineOf(self);
     this.#lateSeconds = this.#secondsOfQuorum(others, machine, "lateSeconds");
-    const lateSeconds = this.#secondsOfQuorum(others, machine, "confirmedSeconds");
+    const confirmed = this.#secondsOfQuorum(others, machine, "confirmedSeconds");
+    const lateSeconds = Math.max(confirmed, secondsOfSiblings(node.membership, peers));
     const vitals = { ...this.vitals(), lateSeconds };
     const own = { nodeId: self.nodeId, machine, isAlive: true, vitals };
     const verdict = judgeFitness([own, ...others]).get(self.nodeId);
@@ -362,4 +363,20 @@ export class FitnessMonitor implements Fitness, VitalsExchange {
       ),
     );
   }
+}
+
+/**
+ * Returns the worst figure of this machine's other nodes that have judged their link bad. They
+ * share the link, so the first to notice speaks for all. Each reports only what it has measured
+ * itself, so two nodes cannot keep each other unfit.
+ */
+function secondsOfSiblings(membership: Membership, peers: readonly PeerVitals[]): number {
+  const machine = machineOf(membership.self);
+  const figures = peers
+    .filter(({ ageMs, vitals }) => ageMs < PROMPT_MS && vitals.unfitness?.cause === "link")
+    .filter(({ nodeId }) =>
+      membership.nodes().some((each) => each.nodeId === nodeId && machineOf(each) === machine),
+    )
+    .map(({ vitals }) => vitals.lateSeconds);
+  return Math.max(0, ...figures);
 }

@@ -375,6 +375,40 @@ test.each([
   expect(monitor.unfitness?.cause).toBe(cause);
 });
 
+const BAD_LINK = { cause: "link", figure: 7, othersFigure: 0, isRecovering: false } as const;
+
+test.each<[string, number, Partial<Vitals>, string | undefined]>([
+  ["on its machine has a bad link", 2, { lateSeconds: 7, unfitness: BAD_LINK }, "link"],
+  ["on its machine has no verdict yet", 2, { lateSeconds: 7 }, undefined],
+  ["on its machine has only followed it", 2, { lateSeconds: 0, unfitness: BAD_LINK }, undefined],
+  ["on its machine has another fault", 2, { lateSeconds: 7, unfitness: HUNG }, undefined],
+  ["on another machine has a bad link", 5, { lateSeconds: 7, unfitness: BAD_LINK }, undefined],
+])("a node that has seen no loss, if one %s", async (_, nodeId, vitals, cause) => {
+  const { monitor, hear, pass } = startOn("aabcde");
+  hear();
+
+  hear(vitals, [nodeId]);
+  monitor.judge();
+
+  expect(monitor.unfitness?.cause).toBe(cause);
+  expect(monitor.vitals().lateSeconds).toBe(0);
+  pass(32, hear);
+  await nextTurn();
+  pass(1, hear);
+  expect(monitor.unfitness).toBeUndefined();
+});
+
+test("a node does not follow the old verdict of a silent one on its machine", () => {
+  const { monitor, hear, wait } = startOn("aabc");
+  hear({ lateSeconds: 7, unfitness: BAD_LINK }, [2]);
+
+  wait(1_000);
+  hear({}, [3, 4]);
+  monitor.judge();
+
+  expect(monitor.unfitness).toBeUndefined();
+});
+
 describe("a node's disk", () => {
   test("that hangs for 4 s keeps it from leading until it has been well for 30 s", () => {
     const { monitor, node, logged, reported, hear, pass } = start();
