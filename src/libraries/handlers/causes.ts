@@ -9,7 +9,7 @@ const CAUSE_CHARACTERS_MAX = 1_000;
  */
 export function withCauses<T>(error: T): T {
   // The SDK's core breaks on a stack that is no text, as one from a provider's JSON may be.
-  if (typeof Object(error).stack !== "string") Reflect.set(Object(error), "stack", "");
+  if (typeof (Object(error).stack ?? "") !== "string") Reflect.set(Object(error), "stack", "");
   if (!(error instanceof Error)) return error;
   let cause = causeOf(error);
   for (let depth = 0; cause !== undefined && depth < CAUSES_MAX; depth++) {

@@ -6,6 +6,7 @@ import { TestServer } from "#libraries/testing/index";
 
 const VALUES = {
   "a body with a list as its stack": () => JSON.parse('{"message":"no","stack":["at a"]}'),
+  "a body with null as its stack": () => JSON.parse('{"message":"no","stack":null}'),
   "an error with a list as its stack": () => Object.assign(new Error("no"), { stack: ["at a"] }),
   "an object without a prototype": () => Object.create(null),
 };

@@ -63,3 +63,7 @@ test.each<[string, unknown, string[]]>([
 test("a frozen error stays as it is", () => {
   expect(withCauses(Object.freeze(new Error("a", { cause: "b" }))).message).toBe("a");
 });
+
+test("a thrown body without a stack gets none, which would show in its message", () => {
+  expect(JSON.stringify(withCauses({ status: 500 }))).toBe('{"status":500}');
+});
