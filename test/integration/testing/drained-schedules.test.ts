@@ -135,6 +135,32 @@ test.each([
   expect(calls).toEqual(["Slow", after]);
 });
 
+test("a drain loses no explicit time that jitter has held back", async () => {
+  const at = Array.from({ length: 40 }, (_, index) => inMinutes(index + 1));
+  const times = { at: [...at, inMinutes(3_000)], jitter: "45m", catch_up: "all", overlap: "allow" };
+  await register({ Old: times });
+  await server.time.advance({ minutes: 42 });
+  await drain({}, "--wait 1s");
+  await passAnHour();
+
+  await register({ Old: times });
+  await passAnHour();
+
+  expect(calls).toHaveLength(at.length);
+});
+
+test.each([
+  ["a year to come", () => ({ cron: "0 0 0 1 1 * 2090" })],
+  ["1,000 times", () => ({ at: Array.from({ length: 1_000 }, (_, at) => inMinutes(60 + at)) })],
+])("a schedule with %s is drained before its first call", async (_, times) => {
+  await register({ Old: times() });
+
+  expect(await drain({})).toMatchObject({ exitCode: 0 });
+  await server.time.advance({ hours: 2 });
+
+  expect(calls).toEqual([]);
+});
+
 test("the old code makes up the time after a deploy that was given up", async () => {
   await register({ Old: HOURLY });
   await drain({});

@@ -42,7 +42,7 @@ export function continuationMsOf(
   return ends.length === 0 ? undefined : Math.max(...ends);
 }
 
-/** The drain adds its end to explicit times, so only the later ones are compared. */
+/** New code may drop explicit times that are over, so only the later ones are compared. */
 function hasTimes({ definition }: ScheduleStatus, timing: ScheduleTiming): boolean {
   const { endMs = 0 } = definition;
   const later = (each: ScheduleTiming) =>

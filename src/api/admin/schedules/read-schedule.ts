@@ -1,6 +1,7 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import { printJson, splitJsonObject } from "#base/json-text";
+import { DRAINED_HEADER } from "#core/api-types/schedules";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
   DUE_PLACEHOLDER,
@@ -217,7 +218,7 @@ export function parseDurationField(field: string, text: string): number {
   }
 }
 
-function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: number): void {
+function checkDueTimes({ timing, startMs, endMs, call }: ScheduleDefinition, nowMs: number): void {
   if (startMs !== undefined && endMs !== undefined && endMs < startMs) {
     throw invalidField("end", "it is before the start");
   }
@@ -232,6 +233,8 @@ function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: nu
   const firstMs = firstDueTimeAfter(timing, (startMs ?? 0) - 1);
   const field = timing.kind === "cron" ? "cron" : timing.kind === "dates" ? "at" : "every";
   if (firstMs === undefined) throw invalidField(field, "no such time ever comes");
+  // A drain also stops a schedule that has never been due.
+  if (call.headers.some(([name]) => name === DRAINED_HEADER)) return;
   if (endMs !== undefined && firstMs > endMs) throw invalidField("end", "nothing is due before it");
 }
 

@@ -95,9 +95,7 @@ async function stop({ client }: CommandRun, schedule: ScheduleReply): Promise<vo
   const { name, next, definition, revision, modified_at: end } = schedule;
   if (next === null) return;
   const headers = { ...definition.headers, [DRAINED_HEADER]: next };
-  // A node refuses an end before the first due time.
-  const at = definition.at && [end, ...definition.at];
-  const body = { ...definition, headers, at, start: undefined, end };
+  const body = { ...definition, headers, start: undefined, end };
   await sendScheduleRequest(client, pathOf(name), { method: "PUT", query: { revision }, body });
 }
 
