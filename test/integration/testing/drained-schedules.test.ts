@@ -136,17 +136,19 @@ test.each([
 });
 
 test("a drain loses no explicit time that jitter has held back", async () => {
-  const at = Array.from({ length: 40 }, (_, index) => inMinutes(index + 1));
-  const times = { at: [...at, inMinutes(3_000)], jitter: "45m", catch_up: "all", overlap: "allow" };
-  await register({ Old: times });
+  const at = [10, 20, 30, 40, 110].map(inMinutes);
+  const times = { at, jitter: "45m", catch_up: "all", overlap: "allow" };
+  // Jitter depends on the name, and holds back two times in about one of eight schedules.
+  const jobs = Object.fromEntries(Array.from({ length: 40 }, (_, index) => [`Job${index}`, times]));
+  await register(jobs);
   await server.time.advance({ minutes: 42 });
   await drain({}, "--wait 1s");
   await passAnHour();
 
-  await register({ Old: times });
-  await passAnHour();
+  await register(jobs);
+  await server.time.advance({ hours: 2 });
 
-  expect(calls).toHaveLength(at.length);
+  expect(calls).toHaveLength(40 * at.length);
 });
 
 test.each([
