@@ -44,3 +44,7 @@ test("levels and values are counted outside of strings only", () => {
   expect(parseBoundedJson(nested(129), 999)).toHaveLength(1);
   expect(() => parseBoundedJson(nested(130), 999)).toThrow("nested deeper than 128 levels");
 });
+
+test.each(["[]", "{}"])("200 times %s side by side are one level", (each) => {
+  expect(parseBoundedJson(`[${new Array(200).fill(each).join()}]`, 999)).toHaveLength(200);
+});

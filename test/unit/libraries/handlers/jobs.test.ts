@@ -67,3 +67,7 @@ test("a frozen error stays as it is", () => {
 test("a thrown body without a stack gets none, which would show in its message", () => {
   expect(JSON.stringify(withCauses({ status: 500 }))).toBe('{"status":500}');
 });
+
+test("a stack that is no text is emptied", () => {
+  expect(withCauses({ stack: ["at a"] })).toEqual({ stack: "" });
+});
