@@ -16,6 +16,15 @@ export function oneNodePerMachine<T extends NodeMachineInfo>(nodes: readonly T[]
   return [...new Map(nodes.map((node) => [machineOf(node), node])).values()];
 }
 
+/** Returns the machines on which no node is active, so that an operator may soon stop them. */
+export function findDrainedMachines(
+  nodes: readonly (NodeMachineInfo & Pick<NodeRecord, "workerState" | "storageState">)[],
+): ReadonlySet<string> {
+  const present = nodes.filter(({ storageState }) => storageState !== "gone");
+  const active = present.filter(({ workerState }) => workerState === "active");
+  return new Set(present.map(machineOf)).difference(new Set(active.map(machineOf)));
+}
+
 /**
  * The plural noun that messages for operators use for the hosts of replicas: "nodes" or "machines".
  */

@@ -12,8 +12,8 @@ import {
 } from "#base/wire-codec";
 
 /**
- * A node's operator-set state. Only an `active` node gets partition replicas, and a `disabled` node
- * does not vote in the metadata group either.
+ * A node's operator-set state. Only an `active` node gets partition replicas. `draining` nodes vote
+ * in the metadata group only as a minority, and a `disabled` node does not vote.
  */
 export type WorkerState = "active" | "draining" | "disabled";
 
@@ -135,6 +135,10 @@ export function mayHoldReplicas({ roles, workerState, storageState }: NodeRecord
   );
 }
 
-export function mayVoteOnMetadata({ roles, workerState, storageState }: NodeRecord): boolean {
+export function mayVoteOnMetadata({
+  roles,
+  workerState,
+  storageState,
+}: Pick<NodeRecord, "roles" | "workerState" | "storageState">): boolean {
   return roles.includes("metadata-server") && workerState !== "disabled" && storageState !== "gone";
 }

@@ -13,6 +13,8 @@ export interface MetadataVoterCandidate {
    * disabled nor marked as gone.
    */
   readonly mayVote: boolean;
+  /** True if an operator has drained all nodes of the machine. */
+  readonly isDrained: boolean;
   readonly isAlive: boolean;
   /**
    * True if the node has been dead for so long that another node, if available, takes over its
@@ -49,7 +51,7 @@ const METADATA_VOTERS_MAX = 5;
  * A current voter is replaced only if it is gone and a live node is available, if that improves the
  * spread over regions and zones, or by the first node of its own machine (which is the last to be
  * removed from that machine). Three nodes vote instead of five if three meet the required spread
- * and five do not.
+ * and five do not. Drained machines come last, and stay a minority, since all may be stopped.
  */
 export function planMetadataMembers(
   nodes: readonly MetadataVoterCandidate[],
@@ -69,8 +71,8 @@ export function planMetadataMembers(
       Math.max(...right.map(worth)) - Math.max(...left.map(worth)) ||
       lowestId(left) - lowestId(right),
   );
-  const count = oddUpTo(Math.min(METADATA_VOTERS_MAX, byWorth.length));
   const left = byWorth.map((machine) => voterOf(machine, voters));
+  const count = oddUpTo(Math.min(METADATA_VOTERS_MAX, left.length, countMaxOf(left, voters)));
   const picked: number[] = [];
   while (picked.length < count) {
     const costs = left.map((node) =>
@@ -86,6 +88,17 @@ export function planMetadataMembers(
   };
 }
 
+/**
+ * Returns the most voters among whom the machines that stay have a majority. The group does not
+ * shrink for that while one of them is down.
+ */
+function countMaxOf(nodes: readonly MetadataVoterCandidate[], voters: readonly number[]): number {
+  const staying = nodes.filter(({ isDrained }) => !isDrained);
+  if (staying.length === 0) return nodes.length;
+  const count = 2 * staying.length - 1;
+  return staying.every(({ isAlive }) => isAlive) ? count : Math.max(count, voters.length);
+}
+
 /** Chooses the node that votes for a machine, given that machine's nodes. */
 function voterOf(
   nodes: readonly MetadataVoterCandidate[],
@@ -98,13 +111,15 @@ function voterOf(
   return nodes.reduce((best, node) => (worth(node) > worth(best) ? node : best));
 }
 
-const LIVE_WORTH = 2;
+const LIVE_WORTH = 4;
 
-/** Ranks a node as a voter: current voters highest, then live nodes, and gone nodes lowest. */
+/** Ranks current voters highest, then live nodes, drained ones, dead ones, and gone ones lowest. */
 function worthOf(node: MetadataVoterCandidate, voters: readonly number[]): number {
   if (node.isGone) return 0;
-  if (voters.includes(node.nodeId)) return 3;
-  return node.isAlive ? LIVE_WORTH : 1;
+  const isVoter = voters.includes(node.nodeId);
+  if (!isVoter && !node.isAlive) return 1;
+  if (node.isDrained) return isVoter && node.isAlive ? 3 : 2;
+  return isVoter ? 5 : LIVE_WORTH;
 }
 
 function lowestId(nodes: readonly MetadataVoterCandidate[]): number {

@@ -1,4 +1,4 @@
-import { machineOf } from "../membership/machines.ts";
+import { findDrainedMachines, machineOf } from "../membership/machines.ts";
 import {
   mayHoldReplicas,
   mayVoteOnMetadata,
@@ -76,11 +76,13 @@ function metadataTarget(
   liveness: NodeLiveness,
 ): TargetMembership | undefined {
   if (document === undefined) return undefined;
+  const drained = findDrainedMachines(document.nodes);
   const nodes = document.nodes.map((record) => ({
     nodeId: record.nodeId,
     machine: machineOf(record),
     isFirst: machineOf(record) === record.nodeName,
     mayVote: mayVoteOnMetadata(record),
+    isDrained: drained.has(machineOf(record)),
     isAlive: liveness.isAlive(record.nodeId),
     isGone: liveness.isGone(record),
   }));

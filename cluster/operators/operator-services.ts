@@ -37,6 +37,7 @@ import { explainImpossibleReplication } from "../placement/replication.ts";
 import { requestStoreConditions } from "../placement/store-conditions.ts";
 import { requireReplaceable } from "./dead-node.ts";
 import { enableNewestFormat } from "./format-upgrade.ts";
+import { findNeededVotes } from "./needed-votes.ts";
 import { PartitionOperatorService } from "./operator-partitions.ts";
 import { RecoveryOperatorService } from "./operator-recovery.ts";
 import type {
@@ -185,8 +186,10 @@ export class OperatorServices {
     // list most when the quorum is lost.
     const document = await cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
     const table = document && decodePartitionTable(document.contents, document.version);
+    const nodes = cluster.membership.nodes();
+    const needed = findNeededVotes(nodes, (nodeId) => holdsMetadataVote(nodeId, reports));
     return {
-      nodes: cluster.membership.nodes().map((node) => {
+      nodes: nodes.map((node) => {
         const report = reports.find(({ nodeId }) => nodeId === node.nodeId);
         const led = report?.replicas.filter(
           ({ role, partitionId }) => role === "leader" && partitionId !== METADATA_PARTITION,
@@ -198,6 +201,7 @@ export class OperatorServices {
           isStopping: report?.isStopping ?? false,
           leaders: led?.length,
           replicas: table === undefined ? 0 : replicasOn(table, node.nodeId),
+          isVoteNeeded: needed.includes(node.nodeId) || undefined,
         };
       }),
     };

@@ -71,6 +71,8 @@ export interface ListedNodeReply extends NodeReply {
   readonly leaders?: number | undefined;
   /** Replicas that the partition table places on the node, including leaving ones. */
   readonly replicas: number;
+  /** Set if the node is drained, and the metadata has no majority yet without the drained nodes. */
+  readonly isVoteNeeded?: true | undefined;
 }
 
 export interface ChangedNodeReply {

@@ -1,5 +1,6 @@
-// Method: whole nodes under virtual time, two on each of three machines.
+// Method: whole nodes under virtual time, mostly two on each of three machines.
 import { expect, test } from "vitest";
+import type { OperatorReplies } from "#cluster";
 import { AccountCluster } from "./nodes/account-cluster.ts";
 
 async function start() {
@@ -44,3 +45,37 @@ test.for([
 
   expect(await states()).toEqual(new Set(["active"]));
 });
+
+test.for([
+  { machines: 2, staying: 1, threads: 1, nodeCopies: 1 },
+  { machines: 3, staying: 1, threads: 1, nodeCopies: 1 },
+  { machines: 3, staying: 1, threads: 2, nodeCopies: 1 },
+  { machines: 5, staying: 2, threads: 1, nodeCopies: 1 },
+  { machines: 6, staying: 3, threads: 1, nodeCopies: 2 },
+])(
+  "all but $staying of $machines machines with $threads nodes can stop once they are empty",
+  async ({ machines, staying, ...settings }) => {
+    const trial = await AccountCluster.start(machines, { ...settings, partitionCount: 2 });
+    await trial.world.runFor(20_000);
+    const leaving = trial.servers.slice(0, -staying * settings.threads);
+    const ids = leaving.map(({ nodeId }) => nodeId);
+    const [nodeId, ...otherNodeIds] = ids;
+    const isBusy = async () => {
+      const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
+      return nodes.some((it) => ids.includes(it.nodeId) && (it.replicas > 0 || it.isVoteNeeded));
+    };
+
+    await trial.operate("nodes.setWorkerState", { nodeId, otherNodeIds, workerState: "draining" });
+    for (let round = 0; await isBusy(); round++) {
+      expect(round).toBeLessThan(600);
+      await trial.world.runFor(100);
+    }
+    for (const server of leaving) server.crash();
+    await trial.world.runFor(5_000);
+
+    for (const id of ids) await trial.operate("nodes.remove", { nodeId: id });
+    const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
+    expect(nodes).toHaveLength(staying * settings.threads);
+    await trial.callAll(trial.servers[leaving.length]);
+  },
+);

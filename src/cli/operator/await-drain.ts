@@ -68,8 +68,10 @@ async function readNodes({ cluster }: DrainRun, ids: readonly number[]): Promise
 }
 
 /** A node that is down has lost its attempts. One that only fails to answer may still have some. */
-function isEmpty({ replicas, leaders = 0, attempts, isAlive }: DrainingNode): boolean {
-  return replicas === 0 && leaders === 0 && (attempts === null ? !isAlive : attempts === 0);
+function isEmpty(node: DrainingNode): boolean {
+  const { replicas, leaders = 0, attempts, isAlive, isVoteNeeded } = node;
+  if (replicas > 0 || leaders > 0 || isVoteNeeded) return false;
+  return attempts === null ? !isAlive : attempts === 0;
 }
 
 function describeProgress(node: DrainingNode): string {
@@ -77,6 +79,7 @@ function describeProgress(node: DrainingNode): string {
   const what = [`${replicas} replicas`];
   if (leaders !== undefined) what.unshift(`${leaders} leaders`);
   if (attempts) what.push(`${attempts} attempts`);
+  if (node.isVoteNeeded) what.push("a vote on the metadata");
   const state = isAlive ? (attempts === null ? " (no answer)" : "") : " (down)";
   return `${formatNodesWithNames([node], [node.nodeId])}: ${what.join(", ")} left${state}`;
 }

@@ -14,6 +14,7 @@ function nodes(
     machine: `m${i + 1}`,
     isFirst: true,
     mayVote: true,
+    isDrained: false,
     isAlive: true,
     isGone: false,
     ...changes[i + 1],
@@ -88,4 +89,30 @@ test.each<[Record<number, Partial<MetadataVoterCandidate>>, number[]]>([
   [{ 3: DOWN, 5: DOWN, 6: DOWN }, [1, 2, 3, 4, 5]],
 ])("dead learners count, except while a dead voter is removed: %j", (changes, voters) => {
   expect(planMetadataMembers(nodes(6, changes), [1, 2, 3]).voters).toEqual(voters);
+});
+
+const DRAINED = { isDrained: true };
+
+test.each<[string, number, Record<number, Partial<MetadataVoterCandidate>>, number[], number[]]>([
+  ["one of three still votes", 3, { 1: DRAINED }, [1, 2, 3], [1, 2, 3]],
+  ["one of two does not", 2, { 1: DRAINED }, [1], [2]],
+  ["two of three do not", 3, { 1: DRAINED, 2: DRAINED }, [1, 2, 3], [3]],
+  ["one of four hands over", 4, { 1: DRAINED }, [1, 2, 3], [2, 3, 4]],
+  ["two of four keep one vote, of a voter", 4, { 1: DRAINED, 2: DRAINED }, [2, 3, 4], [2, 3, 4]],
+  ["three of five", 5, { 1: DRAINED, 2: DRAINED, 3: DRAINED }, [1, 2, 3, 4, 5], [1, 4, 5]],
+  [
+    "three of five, of which the live one stays",
+    5,
+    { 1: { ...DRAINED, ...DOWN }, 2: { ...DRAINED, ...DOWN }, 3: DRAINED },
+    [1, 2, 3, 4, 5],
+    [3, 4, 5],
+  ],
+  ["three of six", 6, { 1: DRAINED, 2: DRAINED, 3: DRAINED }, [1, 2, 3, 4, 5], [1, 2, 4, 5, 6]],
+  ["all keep voting", 3, { 1: DRAINED, 2: DRAINED, 3: DRAINED }, [1, 2, 3], [1, 2, 3]],
+  ["none leaves a dead node alone", 3, { 1: DRAINED, 2: DRAINED, 3: DOWN }, [1, 2, 3], [1, 2, 3]],
+  ["none hands over to a dead node", 4, { 1: DRAINED, 4: DOWN }, [1, 2, 3], [1, 2, 3]],
+  ["one outranks a dead learner", 4, { 1: DOWN, 4: DRAINED }, [2], [2, 3, 4]],
+])("drained machines: %s", (_, count, changes, present, voters) => {
+  expect(planMetadataMembers(nodes(count, changes), present).voters).toEqual(voters);
+  expect(planMetadataMembers(nodes(count, changes), voters).voters).toEqual(voters);
 });

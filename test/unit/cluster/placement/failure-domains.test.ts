@@ -91,7 +91,7 @@ test.each([
 ])("with %s on nodes in %s, the metadata has the voters %j", (replication, text, expected) => {
   const nodes = text.split(",").map((location, i) => ({
     ...{ nodeId: i + 1, location, machine: `m${i}` },
-    ...{ isFirst: true, mayVote: true, isAlive: true, isGone: false },
+    ...{ isFirst: true, mayVote: true, isDrained: false, isAlive: true, isGone: false },
   }));
   const spread = voterSpreadOf(parse(replication), nodes);
 
