@@ -61,8 +61,11 @@ export function planMetadataMembers(
   const isVoter = ({ nodeId }: MetadataVoterCandidate) => voters.includes(nodeId);
   // A dead node cannot take over a vote, so the removal of a dead voter does not wait for one.
   const isRemovingDead = nodes.some((node) => isVoter(node) && !node.mayVote && !node.isAlive);
+  // No plan waits for a drained node either, which may have been stopped for good.
+  const isAvailable = (node: MetadataVoterCandidate) =>
+    node.isAlive || isVoter(node) || !(isRemovingDead || node.isDrained);
   const machines = Map.groupBy(
-    nodes.filter((node) => node.mayVote && (!isRemovingDead || node.isAlive || isVoter(node))),
+    nodes.filter((node) => node.mayVote && isAvailable(node)),
     ({ machine }) => machine,
   );
   const worth = (node: MetadataVoterCandidate): number => worthOf(node, voters);

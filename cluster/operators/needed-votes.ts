@@ -5,15 +5,18 @@ import { mayVoteOnMetadata } from "../membership/nodes-document.ts";
 /**
  * Returns the drained nodes that still vote on the metadata, if the others make no majority yet. It
  * returns none if no other machine could take over, since waiting would then not help.
+ *
+ * @param voters undefined while they are uncertain, so that any drained node may be needed
  */
 export function findNeededVotes(
   nodes: readonly NodeInfo[],
-  isVoter: (nodeId: number) => boolean,
+  voters: readonly number[] | undefined,
 ): readonly number[] {
   const drained = findDrainedMachines(nodes);
   const staying = nodes.filter((node) => !drained.has(machineOf(node)));
   if (drained.size === 0 || !staying.some(mayVoteOnMetadata)) return [];
-  const voters = nodes.filter(({ nodeId }) => isVoter(nodeId));
-  const leaving = voters.filter((node) => drained.has(machineOf(node)));
-  return 2 * leaving.length < voters.length ? [] : leaving.map(({ nodeId }) => nodeId);
+  const leaving = nodes.filter((node) => drained.has(machineOf(node))).map(({ nodeId }) => nodeId);
+  if (voters === undefined) return leaving;
+  const voting = leaving.filter((nodeId) => voters.includes(nodeId));
+  return 2 * voting.length < voters.length ? [] : voting;
 }

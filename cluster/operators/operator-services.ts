@@ -26,6 +26,7 @@ import {
   isChangingLeader,
   leaderReportsByPartition,
   METADATA_PARTITION,
+  metadataVotersOf,
 } from "../placement/node-report.ts";
 import {
   decodePartitionTable,
@@ -187,7 +188,7 @@ export class OperatorServices {
     const document = await cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
     const table = document && decodePartitionTable(document.contents, document.version);
     const nodes = cluster.membership.nodes();
-    const needed = findNeededVotes(nodes, (nodeId) => holdsMetadataVote(nodeId, reports));
+    const needed = findNeededVotes(nodes, metadataVotersOf(reports));
     return {
       nodes: nodes.map((node) => {
         const report = reports.find(({ nodeId }) => nodeId === node.nodeId);

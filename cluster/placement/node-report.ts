@@ -178,10 +178,15 @@ export function observedGroupOf(
  * uncertain.
  */
 export function holdsMetadataVote(nodeId: number, reports: readonly NodeReport[]): boolean {
+  return metadataVotersOf(reports)?.includes(nodeId) ?? true;
+}
+
+/** Returns undefined while the membership of the metadata group is uncertain. */
+export function metadataVotersOf(reports: readonly NodeReport[]): readonly number[] | undefined {
   const leader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
-  if (leader === undefined) return true;
+  if (leader === undefined) return undefined;
   const { voters, isKnown } = observedGroupOf(leader, reports);
-  return !isKnown || voters.includes(nodeId);
+  return isKnown ? voters : undefined;
 }
 
 /**

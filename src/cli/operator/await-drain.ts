@@ -12,7 +12,11 @@ const POLL_MS = 500;
 const STEPS_MS = { min: 5_000, max: 60_000 } as const;
 
 type DrainRun = CommandRun<{ readonly timeout: string }>;
-type DrainingNode = ListedNodeReply & Omit<NodeSteps, "nodeId">;
+type DrainingNode = ListedNodeReply &
+  Omit<NodeSteps, "nodeId"> & {
+    /** Names the cluster's nodes that are down, for which the move of a vote may wait. */
+    readonly down?: string | undefined;
+  };
 
 export async function awaitDrain(
   run: DrainRun,
@@ -58,12 +62,14 @@ async function readNodes({ cluster }: DrainRun, ids: readonly number[]): Promise
       // A version before 0.6.0 carries no attempts, and neither do the other nodes of its cluster.
       if (error.code !== "NOT_SUPPORTED") throw error;
     });
+  const downIds = nodes.filter(({ isAlive }) => !isAlive).map(({ nodeId }) => nodeId);
+  const down = formatNodesWithNames(nodes, downIds);
   return nodes
     .filter(({ nodeId }) => ids.includes(nodeId))
     .map((node) => {
       const { attempts = 0, steps = [] } =
         reply?.nodes.find(({ nodeId }) => nodeId === node.nodeId) ?? {};
-      return { ...node, attempts, steps };
+      return { ...node, attempts, steps, ...(node.isVoteNeeded && { down }) };
     });
 }
 
@@ -81,7 +87,8 @@ function describeProgress(node: DrainingNode): string {
   if (attempts) what.push(`${attempts} attempts`);
   if (node.isVoteNeeded) what.push("a vote on the metadata");
   const state = isAlive ? (attempts === null ? " (no answer)" : "") : " (down)";
-  return `${formatNodesWithNames([node], [node.nodeId])}: ${what.join(", ")} left${state}`;
+  const advice = node.down ? `. Start or remove ${node.down}` : "";
+  return `${formatNodesWithNames([node], [node.nodeId])}: ${what.join(", ")} left${state}${advice}`;
 }
 
 function describeStep({ invocationId, target, scope, step, ageMs }: RunningStep): string {

@@ -50,13 +50,13 @@ describe("nodes", () => {
   test("are not empty while the metadata needs their vote", async () => {
     const voter = node(2, { leaders: 0, replicas: 0, isVoteNeeded: true });
     const answers = {
-      "nodes.list": () => ({ nodes: [voter] }),
+      "nodes.list": () => ({ nodes: [voter, node(3, { isAlive: false })] }),
       "nodes.setWorkerState": () => ({}),
     };
     const { exitCode, printed } = await runCommand("nodes drain N2 --timeout 2s", { answers });
 
     expect(exitCode).toBe(1);
-    expect(printed).toContain("0 replicas, a vote on the metadata left");
+    expect(printed).toContain('a vote on the metadata left. Start or remove N3 ("node-3")');
   });
 
   test("that do not become empty in time are left draining", async () => {

@@ -11,10 +11,11 @@ const KINDS: Record<string, object> = {
   g: { nodeName: "n1", storageState: "gone" },
 };
 
-test.each<[string, string, number[], number[]]>([
+test.each<[string, string, number[] | undefined, number[]]>([
   ["one of three is drained", "daa", [1, 2, 3], []],
   ["two of three are", "dda", [1, 2, 3], [1, 2]],
   ["half of the voters are, during a change", "dda", [2, 3], [2]],
+  ["the voters are uncertain", "daa", undefined, [1]],
   ["the vote has moved", "dda", [3], []],
   ["no other node may vote", "dw", [1], []],
   ["a node of the same machine stays", "dsa", [1], []],
@@ -25,5 +26,5 @@ test.each<[string, string, number[], number[]]>([
     ...{ workerState: "active", storageState: "read-write", ...KINDS[kind] },
   }));
 
-  expect(findNeededVotes(stub(nodes), (nodeId) => voters.includes(nodeId))).toEqual(needed);
+  expect(findNeededVotes(stub(nodes), voters)).toEqual(needed);
 });
