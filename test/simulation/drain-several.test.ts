@@ -1,5 +1,6 @@
 // Method: whole nodes under virtual time, mostly two on each of three machines.
 import { expect, test } from "vitest";
+import { assertPresent } from "#base/assert";
 import type { OperatorReplies } from "#cluster";
 import { AccountCluster } from "./nodes/account-cluster.ts";
 
@@ -76,6 +77,26 @@ test.for([
     for (const id of ids) await trial.operate("nodes.remove", { nodeId: id });
     const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
     expect(nodes).toHaveLength(staying * settings.threads);
-    await trial.callAll(trial.servers[leaving.length]);
+    await trial.callAll(assertPresent(trial.servers.at(-1), "a node stays"));
   },
 );
+
+test("drained nodes keep their votes while the node that stays is down", async () => {
+  const trial = await AccountCluster.start(3, { nodeCopies: 1, partitionCount: 2 });
+  await trial.world.runFor(20_000);
+  const [nodeId, ...otherNodeIds] = trial.servers.slice(0, 2).map((server) => server.nodeId);
+  const staying = assertPresent(trial.servers[2], "a node stays");
+  const neededLater = async () => {
+    await trial.world.runFor(20_000);
+    const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
+    return nodes.flatMap((node) => (node.isVoteNeeded ? [node.nodeId] : []));
+  };
+  staying.crash();
+  await trial.world.runFor(5_000);
+
+  await trial.operate("nodes.setWorkerState", { nodeId, otherNodeIds, workerState: "draining" });
+  expect(new Set(await neededLater())).toEqual(new Set([nodeId, ...otherNodeIds]));
+  staying.start();
+
+  expect(await neededLater()).toEqual([]);
+});
