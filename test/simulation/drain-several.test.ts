@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import type { OperatorReplies } from "#cluster";
 import { AccountCluster } from "./nodes/account-cluster.ts";
+import type { SimServer } from "./nodes/sim-server.ts";
 
 async function start() {
   const trial = await AccountCluster.start(3, { threads: 2, partitionCount: 6 });
@@ -14,6 +15,23 @@ async function start() {
     return new Set(nodes.map(({ workerState }) => workerState));
   };
   return { trial, drain, states, nodeIds: trial.servers.map(({ nodeId }) => nodeId) };
+}
+
+/** Does as the manual says: it stops the nodes as soon as they count as empty. */
+async function drainAndStop(trial: AccountCluster, leaving: readonly SimServer[]): Promise<void> {
+  const ids = leaving.map(({ nodeId }) => nodeId);
+  const [nodeId, ...otherNodeIds] = ids;
+  const isBusy = async () => {
+    const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
+    return nodes.some((it) => ids.includes(it.nodeId) && (it.replicas > 0 || it.isVoteNeeded));
+  };
+  await trial.operate("nodes.setWorkerState", { nodeId, otherNodeIds, workerState: "draining" });
+  for (let round = 0; await isBusy(); round++) {
+    expect(round).toBeLessThan(600);
+    await trial.world.runFor(100);
+  }
+  for (const server of leaving) server.crash();
+  await trial.world.runFor(5_000);
 }
 
 test("a drain of a machine's nodes gives none of them a replica of another", async () => {
@@ -59,25 +77,27 @@ test.for([
     const trial = await AccountCluster.start(machines, { ...settings, partitionCount: 2 });
     await trial.world.runFor(20_000);
     const leaving = trial.servers.slice(0, -staying * settings.threads);
-    const ids = leaving.map(({ nodeId }) => nodeId);
-    const [nodeId, ...otherNodeIds] = ids;
-    const isBusy = async () => {
-      const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
-      return nodes.some((it) => ids.includes(it.nodeId) && (it.replicas > 0 || it.isVoteNeeded));
-    };
 
-    await trial.operate("nodes.setWorkerState", { nodeId, otherNodeIds, workerState: "draining" });
-    for (let round = 0; await isBusy(); round++) {
-      expect(round).toBeLessThan(600);
-      await trial.world.runFor(100);
-    }
-    for (const server of leaving) server.crash();
-    await trial.world.runFor(5_000);
+    await drainAndStop(trial, leaving);
 
-    for (const id of ids) await trial.operate("nodes.remove", { nodeId: id });
+    for (const { nodeId } of leaving) await trial.operate("nodes.remove", { nodeId });
     const { nodes } = (await trial.operate("nodes.list")) as OperatorReplies["nodes.list"];
     expect(nodes).toHaveLength(staying * settings.threads);
     await trial.callAll(assertPresent(trial.servers.at(-1), "a node stays"));
+  },
+);
+
+test.for([4, 5, 6])(
+  "%i machines shrink to one by one drain after the other, before any is removed",
+  async (machines) => {
+    const trial = await AccountCluster.start(machines, { nodeCopies: 1, partitionCount: 2 });
+    await trial.world.runFor(20_000);
+    const [staying, ...leaving] = trial.servers;
+
+    for (const server of leaving.toReversed()) await drainAndStop(trial, [server]);
+
+    for (const { nodeId } of leaving) await trial.operate("nodes.remove", { nodeId });
+    await trial.callAll(staying);
   },
 );
 
