@@ -14,7 +14,7 @@ const STEPS_MS = { min: 5_000, max: 60_000 } as const;
 type DrainRun = CommandRun<{ readonly timeout: string }>;
 type DrainingNode = ListedNodeReply &
   Omit<NodeSteps, "nodeId"> & {
-    /** Names the cluster's nodes that are down, for which the move of a vote may wait. */
+    /** Names the nodes that are down and for which the move of a vote may wait. */
     readonly down?: string | undefined;
   };
 
@@ -62,7 +62,7 @@ async function readNodes({ cluster }: DrainRun, ids: readonly number[]): Promise
       // A version before 0.6.0 carries no attempts, and neither do the other nodes of its cluster.
       if (error.code !== "NOT_SUPPORTED") throw error;
     });
-  const downIds = nodes.filter(({ isAlive }) => !isAlive).map(({ nodeId }) => nodeId);
+  const downIds = nodes.filter(blocksVotes).map(({ nodeId }) => nodeId);
   const down = formatNodesWithNames(nodes, downIds);
   return nodes
     .filter(({ nodeId }) => ids.includes(nodeId))
@@ -71,6 +71,11 @@ async function readNodes({ cluster }: DrainRun, ids: readonly number[]): Promise
         reply?.nodes.find(({ nodeId }) => nodeId === node.nodeId) ?? {};
       return { ...node, attempts, steps, ...(node.isVoteNeeded && { down }) };
     });
+}
+
+/** A drained node may be stopped for good, so votes only wait for it while it has one. */
+function blocksVotes({ isAlive, workerState, isVoteNeeded }: ListedNodeReply): boolean {
+  return !isAlive && (workerState === "active" || isVoteNeeded === true);
 }
 
 /** A node that is down has lost its attempts. One that only fails to answer may still have some. */

@@ -49,14 +49,20 @@ describe("nodes", () => {
 
   test("are not empty while the metadata needs their vote", async () => {
     const voter = node(2, { leaders: 0, replicas: 0, isVoteNeeded: true });
+    const stopped = { isAlive: false, workerState: "draining" } as const;
+    const down = [
+      node(3, { isAlive: false }),
+      node(4, stopped),
+      node(5, { ...stopped, isVoteNeeded: true }),
+    ];
     const answers = {
-      "nodes.list": () => ({ nodes: [voter, node(3, { isAlive: false })] }),
+      "nodes.list": () => ({ nodes: [voter, ...down] }),
       "nodes.setWorkerState": () => ({}),
     };
     const { exitCode, printed } = await runCommand("nodes drain N2 --timeout 2s", { answers });
 
     expect(exitCode).toBe(1);
-    expect(printed).toContain('a vote on the metadata left. Start or remove N3 ("node-3")');
+    expect(printed).toContain('metadata left. Start or remove N3 ("node-3"), N5 ("node-5"). Drain');
   });
 
   test("that do not become empty in time are left draining", async () => {
