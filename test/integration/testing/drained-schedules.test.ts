@@ -185,6 +185,21 @@ test("the times after an operator's end are not made up", async () => {
   expect(calls).toEqual([]);
 });
 
+test.each(["", "yes", "2027-02-30T00:00:00Z"])(
+  "a drain's header of %j is refused",
+  async (time) => {
+    const headers = { "X-Drained-For-Deploy": time };
+    const answer = await fetch(`${server.adminAPIBaseUrl()}/stet/schedules`, {
+      method: "POST",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ name: "by-hand", call: "Idle/ping", ...HOURLY, headers }),
+    });
+
+    expect(answer.status).toBe(400);
+    expect(await answer.text()).toContain("is no time; stet schedules drain sets it");
+  },
+);
+
 test("a drain fails while a call runs, and names it", async () => {
   await register({ Slow: HOURLY });
   await passAnHour();

@@ -128,6 +128,9 @@ function readHeaders({ headers = {}, json, due_member }: ScheduleBody): readonly
     if (!HEADER_NAME.test(lower)) throw invalidField("headers", `"${name}" is no header name`);
     if (RESERVED.test(lower)) throw invalidField("headers", `"${name}" is set by the server`);
     if (!HEADER_VALUE.test(value)) throw invalidField("headers", `the value of "${name}"`);
+    if (lower === DRAINED_HEADER && Number.isNaN(parseDateMs(value))) {
+      throw invalidField("headers", `"${name}" is no time; stet schedules drain sets it`);
+    }
     return [lower, value];
   });
   const bytes = read.reduce((sum, [name, value]) => sum + name.length + value.length, 0);
