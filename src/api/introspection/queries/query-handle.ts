@@ -87,9 +87,11 @@ export class QueryHandle implements SupervisedRequest {
     this.onGone = options.onGone;
   }
 
-  /** Waits for the start of the response. */
+  /** Waits for the first bytes of the response, since a failure can be reported until then. */
   async answer(): Promise<StreamedQueryResponse> {
     const contentType = await this.#started.promise;
+    if (this.#chunks.length === 0 && !this.#isDone) await this.#awaitUpdate();
+    if (this.#failure !== undefined) throw this.#failure;
     return { contentType, chunks: this.#read(), release: freeBuffer };
   }
 
@@ -159,13 +161,17 @@ export class QueryHandle implements SupervisedRequest {
         }
         if (this.#failure !== undefined) throw this.#failure;
         if (this.#isDone) return;
-        await new Promise<void>((resolve) => {
-          this.#wakeReader = resolve;
-        });
+        await this.#awaitUpdate();
       }
     } finally {
       this.#options.onLeft();
     }
+  }
+
+  #awaitUpdate(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wakeReader = resolve;
+    });
   }
 
   /**
