@@ -5,6 +5,8 @@
  */
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 
+const IDLE_COMPACTION = "--compaction-max-evacuated-bytes-mb-for-reduce-memory";
+
 const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Inline more: a call passes through hundreds of small functions, and this saves up to 10 % of
   // its cost.
@@ -19,6 +21,9 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // Disable pretenuring. After one burst of load, V8 would treat the objects of all later calls as
   // long-lived.
   ["--allocation-site-pretenuring", "--no-allocation-site-pretenuring"],
+  // Move few objects when V8 takes the node for idle, since calls may still arrive. With full
+  // caches, such a collection would hold them up for 100 to 200 ms.
+  [`${IDLE_COMPACTION}=12`, `${IDLE_COMPACTION}=1`],
 ];
 
 const BUFFERS_IN_HEAP = "external-memory-accounted-in-global-limit";

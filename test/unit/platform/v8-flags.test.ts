@@ -26,6 +26,7 @@ test("a node sets its flags, and keeps compiled code that a plain start takes", 
     "--heap-growing-percent=100",
     "--no-parallel-scavenge",
     "--no-allocation-site-pretenuring",
+    "--compaction-max-evacuated-bytes-mb-for-reduce-memory=1",
   ];
   const [more] = tagsOf("tell()", tuned);
 
