@@ -22,8 +22,11 @@ import { BATCH_DELETE, BATCH_PUT, WriteBatch } from "./write-batch.ts";
 const MARK_KEY = new Uint8Array(0);
 const MARK_BYTES = 16;
 const FIRST_KEY = Uint8Array.of(0);
-/** A reader pauses after decompressing this much, since a small page may hold gigabytes. */
-const PAUSE_BYTES = 8 * 1024 * 1024;
+/**
+ * A reader pauses after decompressing this much, since a small page may hold gigabytes. A megabyte
+ * takes 4 ms, and five times as long while V8 marks the heap for a full collection.
+ */
+const PAUSE_BYTES = 1024 * 1024;
 
 /** Lets the event loop turn. */
 type Pause = () => Promise<void>;

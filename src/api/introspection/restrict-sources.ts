@@ -3,6 +3,7 @@
  * statement.
  */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
 import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
@@ -21,6 +22,8 @@ import type { TableSources } from "./table.ts";
 
 /** Maximum number of invocations whose visibility a scan caches. */
 const KNOWN_MAX = 10_000;
+/** A token with a hundred patterns needs 50 ms to check a page, so calls get a turn in between. */
+const SLICE_MS = 5;
 
 export function restrictTableSources(
   sources: TableSources,
@@ -145,7 +148,22 @@ async function* filtered<Row>(
   pages: AsyncIterable<readonly Row[]>,
   isShown: (row: Row) => boolean,
 ): AsyncGenerator<readonly Row[]> {
-  for await (const page of pages) yield page.filter(isShown);
+  for await (const page of pages) yield await filterInSlices(page, isShown);
+}
+
+async function filterInSlices<Row>(
+  rows: readonly Row[],
+  isShown: (row: Row) => boolean,
+): Promise<Row[]> {
+  const shown: Row[] = [];
+  let endMs = performance.now() + SLICE_MS;
+  for (const row of rows) {
+    if (isShown(row)) shown.push(row);
+    if (performance.now() < endMs) continue;
+    await nextTurn();
+    endMs = performance.now() + SLICE_MS;
+  }
+  return shown;
 }
 
 async function* ofInvocations<Row>(
@@ -177,15 +195,15 @@ class VisibilityCache {
   async among(ids: ReadonlySet<InvocationId>): Promise<ReadonlySet<InvocationId>> {
     if (this.#known.size > KNOWN_MAX) this.#known = new Map();
     const unknown = [...ids].filter((id) => !this.#known.has(id));
-    await Promise.all(unknown.map((id) => this.#learn(id)));
+    const found = await Promise.all(unknown.map((id) => this.#lookUp(id)));
+    const shown = await filterInSlices(found, ({ targets }) => targets.some(this.#isWithin));
+    for (const id of unknown) this.#known.set(id, false);
+    for (const { invocationId } of shown) this.#known.set(invocationId, true);
     return new Set([...ids].filter((id) => this.#known.get(id) === true));
   }
 
-  async #learn(invocationId: InvocationId): Promise<void> {
-    let isShown = false;
-    for await (const page of this.#scanner.invocations({ invocationId })) {
-      isShown ||= page.some(({ target }) => this.#isWithin(target));
-    }
-    this.#known.set(invocationId, isShown);
+  async #lookUp(invocationId: InvocationId) {
+    const rows = (await Array.fromAsync(this.#scanner.invocations({ invocationId }))).flat();
+    return { invocationId, targets: rows.map(({ target }) => target) };
   }
 }

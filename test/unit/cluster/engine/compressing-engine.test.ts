@@ -90,8 +90,8 @@ test.each([
   expect(await lengthsOf(engine, ALL, bytesMax)).toHaveLength(count);
 });
 
-test("every kind of read pauses after 8 MiB", async () => {
-  const { engine, pause } = await start([8 * 2 ** 20 - 9_000, 9_000, 1]);
+test("every kind of read pauses after 1 MiB", async () => {
+  const { engine, pause } = await start([2 ** 20 - 9_000, 9_000, 1]);
 
   await engine.getMany([0, 1, 2].map(key));
   await engine.snapshot().scan(ALL);
