@@ -104,7 +104,7 @@ export class SimCluster {
       deployment,
       ledger,
       servers: () => this.servers,
-      addMachine: () => this.#addMachine(),
+      addMachine: () => this.grow(),
       operate: (service, request) => this.#operate(service, request),
     });
   }
@@ -157,9 +157,10 @@ export class SimCluster {
     }
   }
 
-  /** Starts one more machine, which joins the others. */
+  /** Starts one more machine, which joins the others, unless there are five already. */
   grow(): void {
-    this.#addMachine();
+    const { threads } = this.#environment.settings;
+    if (this.servers.length < MACHINES_MAX * threads) this.#addMachine();
   }
 
   /** Cuts the links between some machines and others, in both directions. */
@@ -247,7 +248,6 @@ export class SimCluster {
 
   #addMachine(): void {
     const { threads } = this.#environment.settings;
-    if (this.servers.length >= MACHINES_MAX * threads) return;
     for (let i = 0; i < threads; i++) {
       const server = new SimServer(this.#environment, this.servers.length + 1);
       this.servers.push(server);
