@@ -51,7 +51,8 @@ const METADATA_VOTERS_MAX = 5;
  * A current voter is replaced only if it is gone and a live node is available, if that improves the
  * spread over regions and zones, or by the first node of its own machine (which is the last to be
  * removed from that machine). Three nodes vote instead of five if three meet the required spread
- * and five do not. Drained machines come last, and stay a minority, since all may be stopped.
+ * and five do not. Drained machines may all be stopped at any time. So they stay a minority, and
+ * get no new vote unless no other machine may have one.
  */
 export function planMetadataMembers(
   nodes: readonly MetadataVoterCandidate[],
@@ -61,9 +62,10 @@ export function planMetadataMembers(
   const isVoter = ({ nodeId }: MetadataVoterCandidate) => voters.includes(nodeId);
   // A dead node cannot take over a vote, so the removal of a dead voter does not wait for one.
   const isRemovingDead = nodes.some((node) => isVoter(node) && !node.mayVote && !node.isAlive);
-  // No plan waits for a drained node either, which may have been stopped for good.
+  const areAllDrained = nodes.every(({ mayVote, isDrained }) => isDrained || !mayVote);
   const isAvailable = (node: MetadataVoterCandidate) =>
-    node.isAlive || isVoter(node) || !(isRemovingDead || node.isDrained);
+    isVoter(node) ||
+    (node.isDrained ? areAllDrained && node.isAlive : node.isAlive || !isRemovingDead);
   const machines = Map.groupBy(
     nodes.filter((node) => node.mayVote && isAvailable(node)),
     ({ machine }) => machine,

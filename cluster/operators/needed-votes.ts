@@ -3,8 +3,8 @@ import type { NodeInfo } from "../membership/membership.ts";
 import { mayVoteOnMetadata } from "../membership/nodes-document.ts";
 
 /**
- * Returns the drained nodes that still vote on the metadata, if the others make no majority yet. It
- * returns none if no other machine could take over, since waiting would then not help.
+ * Returns the drained nodes that still vote on the metadata, if the live others make no majority.
+ * It returns none if no other machine could take over, since waiting would then not help.
  *
  * @param voters undefined while they are uncertain, so that any drained node may be needed
  */
@@ -17,6 +17,6 @@ export function findNeededVotes(
   if (drained.size === 0 || !staying.some(mayVoteOnMetadata)) return [];
   const leaving = nodes.filter((node) => drained.has(machineOf(node))).map(({ nodeId }) => nodeId);
   if (voters === undefined) return leaving;
-  const voting = leaving.filter((nodeId) => voters.includes(nodeId));
-  return 2 * voting.length < voters.length ? [] : voting;
+  const kept = staying.filter(({ nodeId, isAlive }) => isAlive && voters.includes(nodeId));
+  return 2 * kept.length > voters.length ? [] : leaving.filter((nodeId) => voters.includes(nodeId));
 }

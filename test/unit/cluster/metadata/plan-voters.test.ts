@@ -119,8 +119,32 @@ test.each<[string, number, Record<number, Partial<MetadataVoterCandidate>>, numb
   ["all keep voting", 3, { 1: DRAINED, 2: DRAINED, 3: DRAINED }, [1, 2, 3], [1, 2, 3]],
   ["none leaves a dead node alone", 3, { 1: DRAINED, 2: DRAINED, 3: DOWN }, [1, 2, 3], [1, 2, 3]],
   ["none hands over to a dead node", 4, { 1: DRAINED, 4: DOWN }, [1, 2, 3], [1, 2, 3]],
-  ["one outranks a dead learner", 4, { 1: DOWN, 4: DRAINED }, [2], [2, 3, 4]],
+  ["none gets a new vote", 3, { 3: DRAINED }, [2], [2]],
+  [
+    "a live one gets a vote if no other machine may",
+    4,
+    { 1: { mayVote: false }, 2: { ...DRAINED, ...DOWN }, 3: DRAINED, 4: DRAINED },
+    [1],
+    [3],
+  ],
 ])("drained machines: %s", (_, count, changes, present, voters) => {
   expect(planMetadataMembers(nodes(count, changes), present).voters).toEqual(voters);
   expect(planMetadataMembers(nodes(count, changes), voters).voters).toEqual(voters);
+});
+
+test("no plan needs the drained machines again, once the others have a live majority", () => {
+  const states = [{}, DOWN, { ...DOWN, isGone: true }, DRAINED, { ...DRAINED, ...DOWN }];
+  const all = [1, 2, 3, 4, 5, 6];
+  for (let number = 0; number < states.length ** all.length; number++) {
+    const digits = number.toString(states.length).padStart(all.length, "0");
+    const changes = Object.fromEntries(all.map((id) => [id, states[Number(digits[id - 1])] ?? {}]));
+    const isSafe = (ids: readonly number[]) =>
+      2 * ids.filter((id) => changes[id] === states[0]).length > ids.length;
+    for (const present of [[1], [1, 2, 3], [1, 2, 3, 4, 5]].filter(isSafe)) {
+      const { voters } = planMetadataMembers(nodes(all.length, changes), present);
+      // A change waits until the new voters have caught up.
+      const waits = voters.some((id) => !present.includes(id) && "isAlive" in (changes[id] ?? {}));
+      if (!waits && !isSafe(voters)) expect.fail(`${digits}: from ${present} to ${voters}`);
+    }
+  }
 });
