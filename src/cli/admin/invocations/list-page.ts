@@ -4,6 +4,8 @@ import type { AdminRequest } from "../admin-client.ts";
 
 /** Polling interval while the index is being built. */
 const PAUSE_MS = 500;
+/** After this many polls without progress, the command says where to look for the cause. */
+const STALLED_POLLS = 20;
 /**
  * Remembers, for each client, the time (`behind_since`) in the last warning that the SQL index
  * lags. A command that sends many requests thus warns only once.
@@ -28,6 +30,7 @@ export async function queryWhenIndexed<T extends Pick<InvocationList, "indexing"
   query: Query = {},
 ): Promise<T> {
   const { terminal, pause } = run.environment;
+  let [reached, stalledPolls] = [{ part: 0, invocations: 0 }, 0];
   for (;;) {
     const page = await run.client.call<T>(path, { query });
     const { indexing, behind_since } = page;
@@ -37,6 +40,13 @@ export async function queryWhenIndexed<T extends Pick<InvocationList, "indexing"
       run.note(`The SQL index is behind: changes since ${behind_since} may be missing`);
     }
     if (!indexing) return page;
+    if (indexing.part > reached.part || indexing.invocations > reached.invocations) {
+      [reached, stalledPolls] = [indexing, 0];
+    } else if (++stalledPolls === STALLED_POLLS) {
+      run.note(
+        "The SQL index makes no progress. See stet cluster health, and check the disk space",
+      );
+    }
     await pause(PAUSE_MS);
   }
 }
