@@ -61,6 +61,7 @@ export function inviteCommand(): Command {
     });
     run.report(created, () => created.join_token);
     run.note(`Start the node with it: stet server --node-name ${node} --join-token …`);
+    run.note("Add --require-protection if the other nodes have it");
     return 0;
   });
 }
