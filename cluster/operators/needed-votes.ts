@@ -1,10 +1,8 @@
 import { findDrainedMachines, machineOf } from "../membership/machines.ts";
 import type { NodeInfo } from "../membership/membership.ts";
-import { mayVoteOnMetadata } from "../membership/nodes-document.ts";
 
 /**
  * Returns the drained nodes that still vote on the metadata, if the live others make no majority.
- * It returns none if no other machine could take over, since waiting would then not help.
  *
  * @param voters undefined while they are uncertain, so that any drained node may be needed
  */
@@ -14,7 +12,6 @@ export function findNeededVotes(
 ): readonly number[] {
   const drained = findDrainedMachines(nodes);
   const staying = nodes.filter((node) => !drained.has(machineOf(node)));
-  if (drained.size === 0 || !staying.some(mayVoteOnMetadata)) return [];
   const leaving = nodes.filter((node) => drained.has(machineOf(node))).map(({ nodeId }) => nodeId);
   if (voters === undefined) return leaving;
   const kept = staying.filter(({ nodeId, isAlive }) => isAlive && voters.includes(nodeId));

@@ -14,8 +14,8 @@ const STEPS_MS = { min: 5_000, max: 60_000 } as const;
 type DrainRun = CommandRun<{ readonly timeout: string }>;
 type DrainingNode = ListedNodeReply &
   Omit<NodeSteps, "nodeId"> & {
-    /** Names the nodes that are down and for which the move of a vote may wait. */
-    readonly down?: string | undefined;
+    /** Says what the operator has to do before the node's vote can move. */
+    readonly advice?: string | undefined;
   };
 
 export async function awaitDrain(
@@ -62,15 +62,24 @@ async function readNodes({ cluster }: DrainRun, ids: readonly number[]): Promise
       // A version before 0.6.0 carries no attempts, and neither do the other nodes of its cluster.
       if (error.code !== "NOT_SUPPORTED") throw error;
     });
-  const downIds = nodes.filter(blocksVotes).map(({ nodeId }) => nodeId);
-  const down = formatNodesWithNames(nodes, downIds);
+  const advice = adviseOnVotes(nodes);
   return nodes
     .filter(({ nodeId }) => ids.includes(nodeId))
     .map((node) => {
       const { attempts = 0, steps = [] } =
         reply?.nodes.find(({ nodeId }) => nodeId === node.nodeId) ?? {};
-      return { ...node, attempts, steps, ...(node.isVoteNeeded && { down }) };
+      return { ...node, attempts, steps, ...(node.isVoteNeeded && { advice }) };
     });
+}
+
+function adviseOnVotes(nodes: readonly ListedNodeReply[]): string | undefined {
+  const staying = nodes.filter(({ workerState }) => workerState === "active");
+  if (!staying.some(({ roles }) => roles.includes("metadata-server"))) {
+    return "Give another node the role metadata-server";
+  }
+  const downIds = nodes.filter(blocksVotes).map(({ nodeId }) => nodeId);
+  if (downIds.length === 0) return undefined;
+  return `Start or remove ${formatNodesWithNames(nodes, downIds)}`;
 }
 
 /** A drained node may be stopped for good, so votes only wait for it while it has one. */
@@ -92,7 +101,7 @@ function describeProgress(node: DrainingNode): string {
   if (attempts) what.push(`${attempts} attempts`);
   if (node.isVoteNeeded) what.push("a vote on the metadata");
   const state = isAlive ? (attempts === null ? " (no answer)" : "") : " (down)";
-  const advice = node.down ? `. Start or remove ${node.down}` : "";
+  const advice = node.advice ? `. ${node.advice}` : "";
   return `${formatNodesWithNames([node], [node.nodeId])}: ${what.join(", ")} left${state}${advice}`;
 }
 

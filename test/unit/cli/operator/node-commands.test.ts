@@ -65,6 +65,16 @@ describe("nodes", () => {
     expect(printed).toContain('metadata left. Start or remove N3 ("node-3"), N5 ("node-5"). Drain');
   });
 
+  test("keep their vote while no other node has the role for one", async () => {
+    const drained = { leaders: 0, replicas: 0, workerState: "draining" } as const;
+    const nodes = [node(2, { ...drained, isVoteNeeded: true }), node(3, { roles: ["worker"] })];
+    const answers = { "nodes.list": () => ({ nodes }), "nodes.setWorkerState": () => ({}) };
+    const { exitCode, printed } = await runCommand("nodes drain N2 --timeout 2s", { answers });
+
+    expect(exitCode).toBe(1);
+    expect(printed).toContain("metadata left. Give another node the role metadata-server");
+  });
+
   test("that do not become empty in time are left draining", async () => {
     const answers = { ...lists, "nodes.setWorkerState": () => ({}) };
     const { exitCode, printed } = await runCommand("nodes drain N2 --timeout 2s", { answers });

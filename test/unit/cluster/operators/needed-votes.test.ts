@@ -21,7 +21,7 @@ test.each<[string, string, number[] | undefined, number[]]>([
   ["half of the voters are, during a change", "dda", [2, 3], [2]],
   ["the voters are uncertain", "daa", undefined, [1]],
   ["the vote has moved", "dda", [3], []],
-  ["no other node may vote", "dw", [1], []],
+  ["no other node may vote", "dw", [1], [1]],
   ["a node of the same machine stays", "dsa", [1], []],
   ["the machine's earlier node is gone", "dga", [1], [1]],
 ])("a drain waits for the right votes if %s", (_, kinds, voters, needed) => {
