@@ -162,17 +162,21 @@ export class StreamService {
   async begin(address: StreamAddress, writer: string, attemptMs?: number): Promise<StreamOutcome> {
     const { clock, format } = this.#options;
     const isOrdered = formatAllows(format(), "ordered-drafts");
-    const askedMs = clock.monotonicMs();
+    let askedMs = clock.monotonicMs();
     const begun = await this.write(address, {
       kind: "begin",
       writer,
       ...(isOrdered && { attemptMs }),
     });
     if (begun.kind !== "done" || begun.draft === undefined) return begun;
-    if (clock.monotonicMs() - askedMs <= BEGIN_ANSWER_MS_MAX) return begun;
     // A node that was cut off gets the remembered answer, though a later attempt may run by now.
-    const { kind } = await this.write(address, { ...EMPTY_APPEND, draft: begun.draft });
-    return kind === "done" ? begun : { ...begun, draft: undefined };
+    // The same holds for a confirmation. Its bound doubles, so that a slow cluster gets through.
+    for (let boundMs = BEGIN_ANSWER_MS_MAX; clock.monotonicMs() - askedMs > boundMs; boundMs *= 2) {
+      askedMs = clock.monotonicMs();
+      const { kind } = await this.write(address, { ...EMPTY_APPEND, draft: begun.draft });
+      if (kind !== "done") return { ...begun, draft: undefined };
+    }
+    return begun;
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */

@@ -101,18 +101,22 @@ test("a node refuses more bytes than may wait, and takes them again afterwards",
 });
 
 test.each([
-  { waitedMs: 1_000, isOvertaken: false, writes: 1, hasDraft: true },
-  { waitedMs: 18_000, isOvertaken: false, writes: 2, hasDraft: true },
-  { waitedMs: 18_000, isOvertaken: true, writes: 2, hasDraft: false },
-])("a begin whose answer takes $waitedMs ms has a draft: $hasDraft", async (row) => {
+  { waitsMs: [1_000], isOvertaken: false },
+  { waitsMs: [18_000, 0], isOvertaken: false },
+  { waitsMs: [18_000, 0], isOvertaken: true },
+  { waitsMs: [1_500, 2_000], isOvertaken: false },
+  { waitsMs: [1_500, 18_000, 0], isOvertaken: true },
+  { waitsMs: [3_000, 3_000, 3_000], isOvertaken: false },
+])("answers to a begin take $waitsMs ms; overtaken: $isOvertaken", async (row) => {
   await streams.call("a", openOf("w"));
   const attemptMs = streams.partition.nowMs - 10;
   let nowMs = 0;
   let later: string | undefined;
   const request = async (_id: unknown, { writes, number, sender }: StreamBatch) => {
     const outcomes = await streams.batch([writes[0]?.write as StreamWrite], number, sender);
-    if (sizes.push(writes.length) === 1) nowMs += row.waitedMs;
-    if (row.isOvertaken && sizes.length === 1) later = await streams.begin("w");
+    nowMs += row.waitsMs[sizes.push(writes.length) - 1] ?? 0;
+    if (row.isOvertaken && sizes.length === row.waitsMs.length - 1)
+      later = await streams.begin("w");
     return { kind: "streams-written", outcomes };
   };
   const service = serviceOf({
@@ -125,9 +129,9 @@ test.each([
 
   const open = (await streams.head())?.writer?.draft?.id;
   expect(outcome).toMatchObject({ kind: "done" });
-  expect(Object(outcome).draft).toBe(row.hasDraft ? open : undefined);
+  expect(Object(outcome).draft).toBe(row.isOvertaken ? undefined : open);
   expect(later).toBe(row.isOvertaken ? open : undefined);
-  expect([sizes.length, await streams.values("all")]).toEqual([row.writes, []]);
+  expect([sizes.length, await streams.values("all")]).toEqual([row.waitsMs.length, []]);
 });
 
 test("a reader that waits for an append sets one watch, and leaves no timer", async () => {
