@@ -203,7 +203,10 @@ class VisibilityCache {
   }
 
   async #lookUp(invocationId: InvocationId) {
-    const rows = (await Array.fromAsync(this.#scanner.invocations({ invocationId }))).flat();
-    return { invocationId, targets: rows.map(({ target }) => target) };
+    const targets: RestrictedTarget[] = [];
+    for await (const page of this.#scanner.invocations({ invocationId })) {
+      for (const { target } of page) targets.push(target);
+    }
+    return { invocationId, targets };
   }
 }
