@@ -1,4 +1,5 @@
 import type { ServerResponse } from "node:http";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ByteGatherer } from "#base/byte-gatherer";
@@ -57,6 +58,8 @@ export async function readBody(
       if (byteCount > bytesMax) throw bodyTooLargeError(`${bytesMax} bytes`);
       hold.growTo(byteCount);
       gathered.add(chunk);
+      // Node reads up to 2 MiB in one turn, and V8 may mark the heap for 5 ms at each chunk.
+      if (takesTurns && byteCount > chunk.length) await nextTurn();
       if (gathered.byteCount < BLOCK_BYTES) continue;
       if (takesTurns) await awaitBodyTimeSlice();
       blocks.push(gathered.take());

@@ -3,6 +3,7 @@
  * secrets.
  */
 
+import { forEachInSlices } from "#platform/in-slices";
 import { awaitBodyTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import { TABLES } from "./catalogue.ts";
 
@@ -62,13 +63,13 @@ export async function summarizeForAudit(sql: string): Promise<StatementAuditSumm
     // in the previous piece is not mistaken for a whole word.
     const before = Math.min(start, 1);
     const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);
-    for (const { 0: written, index } of piece.matchAll(WORD)) {
+    await forEachInSlices(piece.matchAll(WORD), ({ 0: written, index }) => {
       const word = written.toLowerCase();
-      if (index < before || index >= before + PIECE_LENGTH || !KNOWN.has(word)) continue;
+      if (index < before || index >= before + PIECE_LENGTH || !KNOWN.has(word)) return;
       words.add(word);
-      if (names.length >= NAMES_MAX || !NAMING.test(word)) continue;
+      if (names.length >= NAMES_MAX || !NAMING.test(word)) return;
       names.push(...comparedAt(piece, index + written.length).map((name) => `${word}=${name}`));
-    }
+    });
   }
   const tables = [...TABLES.values()].filter(({ name }) => words.has(name));
   const columns = new Set([

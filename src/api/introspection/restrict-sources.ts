@@ -5,6 +5,7 @@
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import { filterInSlices, forEachInSlices } from "#platform/in-slices";
 import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
 import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
 import { withoutClosingCall } from "#runtime/partition/index";
@@ -22,8 +23,7 @@ import type { TableSources } from "./table.ts";
 
 /** Maximum number of invocations whose visibility a scan caches. */
 const KNOWN_MAX = 10_000;
-/** A token with a hundred patterns needs 50 ms to check a page, so calls get a turn in between. */
-const SLICE_MS = 5;
+const LOOK_UPS_PER_TURN = 100;
 
 export function restrictTableSources(
   sources: TableSources,
@@ -144,26 +144,12 @@ interface StateOwner {
   readonly scope: string | undefined;
 }
 
+/** A token may have a hundred patterns, so calls get turns while a page is checked. */
 async function* filtered<Row>(
   pages: AsyncIterable<readonly Row[]>,
   isShown: (row: Row) => boolean,
 ): AsyncGenerator<readonly Row[]> {
   for await (const page of pages) yield await filterInSlices(page, isShown);
-}
-
-async function filterInSlices<Row>(
-  rows: readonly Row[],
-  isShown: (row: Row) => boolean,
-): Promise<Row[]> {
-  const shown: Row[] = [];
-  let endMs = performance.now() + SLICE_MS;
-  for (const row of rows) {
-    if (isShown(row)) shown.push(row);
-    if (performance.now() < endMs) continue;
-    await nextTurn();
-    endMs = performance.now() + SLICE_MS;
-  }
-  return shown;
 }
 
 async function* ofInvocations<Row>(
@@ -195,10 +181,13 @@ class VisibilityCache {
   async among(ids: ReadonlySet<InvocationId>): Promise<ReadonlySet<InvocationId>> {
     if (this.#known.size > KNOWN_MAX) this.#known = new Map();
     const unknown = [...ids].filter((id) => !this.#known.has(id));
-    const found = await Promise.all(unknown.map((id) => this.#lookUp(id)));
-    const shown = await filterInSlices(found, ({ targets }) => targets.some(this.#isWithin));
-    for (const id of unknown) this.#known.set(id, false);
-    for (const { invocationId } of shown) this.#known.set(invocationId, true);
+    for (let at = 0; at < unknown.length; at += LOOK_UPS_PER_TURN) {
+      if (at > 0) await nextTurn();
+      const some = unknown.slice(at, at + LOOK_UPS_PER_TURN).map((id) => this.#lookUp(id));
+      await forEachInSlices(await Promise.all(some), ({ invocationId, targets }) =>
+        this.#known.set(invocationId, targets.some(this.#isWithin)),
+      );
+    }
     return new Set([...ids].filter((id) => this.#known.get(id) === true));
   }
 

@@ -1,6 +1,7 @@
 /** Reads the steps of journals in bounded memory, however long and large the journals are. */
 import { type Step, StepReader } from "#core/journal/index";
 import { type Failure, type InvocationId, invocationIdFromBytes } from "#core/model/index";
+import { forEachInSlices } from "#platform/in-slices";
 import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
 import { decodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { sqlError } from "./query-error.ts";
@@ -13,10 +14,6 @@ export interface StepRow {
   readonly failedAttempts: number;
 }
 
-/**
- * The number of entries that are read, or rows that are yielded, before the event loop does other
- * work.
- */
 const PAGE_ROWS = 1_000;
 /** The approximate memory of a step, without its name. */
 const STEP_BYTES = 200;
@@ -41,22 +38,19 @@ export async function* scanSteps(
   const failures = new Map<InvocationId, number[]>();
   yield* readFailures(scanner, filter, failures);
   let journal: JournalSteps | undefined;
-  let rows: StepRow[] = [];
-  let entryCount = 0;
   for await (const runs of scanner.journal(filter)) {
-    for (const run of runs) {
+    const rows: StepRow[] = [];
+    await forEachInSlices(runs, (run) => {
       const id = invocationIdFromBytes(run.id);
       if (id !== journal?.id) {
         journal?.moveAll(rows);
         journal = new JournalSteps(id, run.scope, failures.get(id) ?? []);
       }
       journal.add(run, rows);
-      entryCount += run.count;
-      if (entryCount < PAGE_ROWS && run !== runs.at(-1)) continue;
-      yield* pagesOf(rows);
-      [rows, entryCount] = [[], 0];
-    }
+    });
+    yield* pagesOf(rows);
   }
+  const rows: StepRow[] = [];
   journal?.moveAll(rows);
   yield* pagesOf(rows);
 }

@@ -67,3 +67,36 @@ test("a body of many small chunks is put together", async () => {
   expect(Buffer.from(await body).toString()).toBe("[1,2,3]");
   client.destroy();
 });
+
+test.for([
+  [true, [0, 0, 1, 2]],
+  [false, [0, 0, 0, 0]],
+] as const)(
+  "chunks come in separate turns if that is asked: %s",
+  async ([takesTurns, expected]) => {
+    let turns = 0;
+    const count = (): void => {
+      turns++;
+      next = setImmediate(count);
+    };
+    let next = setImmediate(count);
+    const seen: number[] = [];
+    async function* iterator() {
+      for (const byte of [1, 2, 3, 4]) {
+        seen.push(turns);
+        yield Uint8Array.of(byte);
+      }
+    }
+    const request = { headers: {}, iterator } as unknown as HttpRequest;
+
+    const body = await readBody(request, {
+      bytesMax: 4,
+      hold: new BodyBudget(0).hold(),
+      takesTurns,
+    });
+    clearImmediate(next);
+
+    expect([...body]).toEqual([1, 2, 3, 4]);
+    expect(seen).toEqual(expected);
+  },
+);

@@ -5,6 +5,7 @@ import type {
   TriggerScheduleReply,
 } from "#core/api-types/schedules";
 import { parseInvocationId, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
+import { mapInSlices } from "#platform/in-slices";
 import type { Identity } from "#security/auth/identity";
 import { mayUseOperation, seesPayloads } from "#security/permissions/roles";
 import { invalidField } from "../admin-error.ts";
@@ -66,7 +67,9 @@ const listSchedules = route({
     const shown = found.slice(0, limit);
     const last = found.length > limit ? shown.at(-1) : undefined;
     const next_page = last === undefined ? null : scheduleIdOf(last.definition.name);
-    const printed = shown.map((status) => toScheduleReply(shownTo(identity, status)));
+    const printed = await mapInSlices(shown, (status) =>
+      toScheduleReply(shownTo(identity, status)),
+    );
     return { status: 200, json: { schedules: printed, next_page } satisfies ScheduleList };
   },
 });

@@ -10,10 +10,10 @@ import {
   type TimeSpan,
 } from "#core/journal/index";
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
+import { forEachInSlices, mapInSlices } from "#platform/in-slices";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { decodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { readFailedAttempts } from "./failed-attempts.ts";
-import { inChunks } from "./in-chunks.ts";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
 import { hasNoJournal } from "./journal-view.ts";
 
@@ -119,9 +119,9 @@ async function readTimedSteps(
     if (isNew && TIMED_KINDS.has(step.kind)) steps.push(step);
   };
   for await (const page of pages) {
-    for await (const runs of inChunks(page, ({ count }) => count)) {
-      for (const entry of runs.flatMap(decodeJournalRun)) add(reader.add(entry));
-    }
+    await forEachInSlices(page, (run) => {
+      for (const entry of decodeJournalRun(run)) add(reader.add(entry));
+    });
   }
   return { reader, steps, bytes };
 }
@@ -190,10 +190,10 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
   // Of the unfinished steps, only the last `run` step or call gets the time until now. Unfinished
   // sleeps get none, since they mostly serve as timeouts.
   const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
-  const timedOf = (step: Step): TimedStep | [] => {
+  const timedOf = (step: Step): TimedStep | undefined => {
     const { index, kind, called, previousMs } = step;
     const endMs = step === open ? nowMs : step.endMs;
-    if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
+    if (endMs === undefined || !TIMED_KINDS.has(kind)) return undefined;
     return {
       index,
       kind: kind as TimeCategory,
@@ -207,7 +207,10 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
     };
   };
   const timed: TimedStep[] = [];
-  for await (const some of inChunks(steps)) timed.push(...some.flatMap(timedOf));
+  await forEachInSlices(steps, (step) => {
+    const span = timedOf(step);
+    if (span !== undefined) timed.push(span);
+  });
   return timed;
 }
 
@@ -230,11 +233,10 @@ async function groupSteps(timed: readonly TimedStep[], failuresAt: (index: numbe
   const lengthOf = ({ startMs, endMs }: TimeSpan) => Math.max(0, endMs - startMs);
   const sum = (steps: readonly TimedStep[]) => steps.reduce((ms, step) => ms + lengthOf(step), 0);
   const alike = new Map<string, TimedStep[]>();
-  for await (const some of inChunks(timed)) {
-    for (const [name, steps] of Map.groupBy(some, stepGroupKeyOf)) {
-      if (alike.get(name)?.push(...steps) === undefined) alike.set(name, steps);
-    }
-  }
+  await forEachInSlices(timed, (step) => {
+    const name = stepGroupKeyOf(step);
+    if (alike.get(name)?.push(step) === undefined) alike.set(name, [step]);
+  });
   const describe = (steps: readonly TimedStep[]): StepGroupTiming => {
     const onPath = steps.filter((step) => path.has(step));
     const longest = (onPath.length > 0 ? onPath : steps).reduce((most, step) =>
@@ -251,9 +253,5 @@ async function groupSteps(timed: readonly TimedStep[], failuresAt: (index: numbe
       failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
     };
   };
-  const groups: StepGroupTiming[] = [];
-  for await (const some of inChunks([...alike.values()], ({ length }) => length)) {
-    groups.push(...some.map(describe));
-  }
-  return groups;
+  return await mapInSlices(alike.values(), describe);
 }
