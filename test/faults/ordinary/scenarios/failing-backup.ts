@@ -7,6 +7,7 @@ import type { Stage } from "../stage.ts";
 
 const CODE = "SNAPSHOT_FAILED";
 const POLL_MS = 200;
+const PROBE_MS_MAX = 2_000;
 
 export const scenario: Scenario = {
   says: "a backup that fails is said everywhere, and a store that would lose it gets none",
@@ -46,7 +47,13 @@ async function checkCarelessStore(stage: Stage): Promise<void> {
   const echo = await stage.call(node, "Handlers/echo", "hello");
   stage.check("a node with a store that overwrites serves", echo.text === '"hello"', echo);
   await checkSaid(stage, node, "ignores If-None-Match and If-Match");
-  stage.check("and writes nothing there", store.keys().length === 0, store.keys());
+  const others = store.requests.filter((each) => /^(?:PUT|POST) (?!.*\/probe-)/.test(each));
+  stage.check("and writes nothing there but probes", others.length === 0, others);
+  // The node repeats its probe, so one may be under way at any moment.
+  const probes = store.keys();
+  await sleep(PROBE_MS_MAX);
+  const left = store.keys().filter((key) => probes.includes(key));
+  stage.check("which it deletes", left.length === 0, left);
 }
 
 /** Health, probes and metrics have the same words. */
