@@ -1,6 +1,7 @@
 /** Lets a registration continue where `stet schedules drain` has stopped a schedule. */
 import { DRAINED_HEADER } from "#core/api-types/schedules";
 import { isSameTiming, type ScheduleStatus, type ScheduleTiming } from "#core/model/index";
+import { parseDateMs } from "#platform/parse-date";
 import type { ScheduleStep } from "./plan-declared.ts";
 
 /** Returns the time up to which a drained schedule has handled its due times, if it is drained. */
@@ -8,7 +9,8 @@ export function drainedUpToMs(stored: ScheduleStatus | undefined): number | unde
   if (stored === undefined || stored.next !== undefined) return undefined;
   const { definition, running, waiting, results, modifiedAtMs } = stored;
   const [, first = ""] = definition.call.headers.find(([name]) => name === DRAINED_HEADER) ?? [];
-  const firstMs = Date.parse(first);
+  // The drain writes a time. Any other value is a header of the user from before 0.7.0.
+  const firstMs = parseDateMs(first);
   if (Number.isNaN(firstMs) || definition.endMs === undefined) return undefined;
   // The drain drops a future `start`, before which no time is owed.
   const owedAfterMs = Math.min(firstMs - 1, modifiedAtMs);

@@ -43,9 +43,9 @@ export async function queryWhenIndexed<T extends Pick<InvocationList, "indexing"
     if (indexing.part > reached.part || indexing.invocations > reached.invocations) {
       [reached, stalledPolls] = [indexing, 0];
     } else if (++stalledPolls === STALLED_POLLS) {
-      run.note(
-        "The SQL index makes no progress. See stet cluster health, and check the disk space",
-      );
+      // A restricted token sees progress only by whole partitions, so this may be no fault.
+      const advice = "If that lasts, see stet cluster health, and check the disk space";
+      run.note(`The SQL index shows no progress. ${advice}`);
     }
     await pause(PAUSE_MS);
   }

@@ -31,5 +31,5 @@ test.for<[string, (poll: number) => object, number]>([
 
   await fetchInvocationPage(run, {});
 
-  expect(notes).toEqual(Array(count).fill(expect.stringContaining("makes no progress")));
+  expect(notes).toEqual(Array(count).fill(expect.stringContaining("shows no progress")));
 });
