@@ -8,8 +8,8 @@ const SRC_LAYERS: Readonly<Record<string, string>> = {
   core: `errors conditions messages model filter-words service-protocol journal state-machine
     records schedules fan-outs api-types cluster-status`,
   platform:
-    "version.ts v8-flags.ts parse-date.ts outbound config telemetry listener http2-server aws " +
-    "google object-store documents",
+    "version.ts v8-flags.ts in-slices.ts parse-date.ts outbound config telemetry listener " +
+    "http2-server aws google object-store documents",
   security: "permissions signing auth oidc ca tls audit encryption",
   runtime:
     "schema calls invoker partition-store partition streams objects releases submit replay-check",
