@@ -52,7 +52,7 @@ const METADATA_VOTERS_MAX = 5;
  * spread over regions and zones, or by the first node of its own machine (which is the last to be
  * removed from that machine). Three nodes vote instead of five if three meet the required spread
  * and five do not. Drained machines may all be stopped at any time. So they stay a minority, and
- * get no new vote unless no other machine may have one.
+ * get no new vote unless no voter may keep its own, and no other machine may have one.
  */
 export function planMetadataMembers(
   nodes: readonly MetadataVoterCandidate[],
@@ -62,10 +62,10 @@ export function planMetadataMembers(
   const isVoter = ({ nodeId }: MetadataVoterCandidate) => voters.includes(nodeId);
   // A dead node cannot take over a vote, so the removal of a dead voter does not wait for one.
   const isRemovingDead = nodes.some((node) => isVoter(node) && !node.mayVote && !node.isAlive);
-  const areAllDrained = nodes.every(({ mayVote, isDrained }) => isDrained || !mayVote);
+  const needsDrained = !nodes.some((node) => node.mayVote && (isVoter(node) || !node.isDrained));
   const isAvailable = (node: MetadataVoterCandidate) =>
     isVoter(node) ||
-    (node.isDrained ? areAllDrained && node.isAlive : node.isAlive || !isRemovingDead);
+    (node.isDrained ? needsDrained && node.isAlive : node.isAlive || !isRemovingDead);
   const machines = Map.groupBy(
     nodes.filter((node) => node.mayVote && isAvailable(node)),
     ({ machine }) => machine,

@@ -165,7 +165,9 @@ test("without a copy of the key, a new authority brings it back", {
   await loseFirstDisk();
   expect(attempt("stet access invite stet-1")).toContain("Lost disks and keys");
 
-  await follow(commands.slice(13));
+  const [replace = "", ...rest] = commands.slice(13);
+  expect(type(`${replace} 2>&1`)).toContain('Then run "stet access invite" for each other node');
+  await follow(rest);
 
   await whenWhole();
   expect(fingerprint()).toBe(before);

@@ -120,6 +120,7 @@ test.each<[string, number, Record<number, Partial<MetadataVoterCandidate>>, numb
   ["none leaves a dead node alone", 3, { 1: DRAINED, 2: DRAINED, 3: DOWN }, [1, 2, 3], [1, 2, 3]],
   ["none hands over to a dead node", 4, { 1: DRAINED, 4: DOWN }, [1, 2, 3], [1, 2, 3]],
   ["none gets a new vote", 3, { 3: DRAINED }, [2], [2]],
+  ["nor when the last voter is drained", 3, { 1: DRAINED, 2: DRAINED, 3: DRAINED }, [1], [1]],
   [
     "a live one gets a vote if no other machine may",
     4,
