@@ -261,9 +261,12 @@ function keyText(key: unknown): string | undefined {
 }
 
 function readIdempotencyKey(key: unknown): string | undefined {
-  if (key === undefined || keyText(key) !== undefined) return keyText(key);
-  const text = String(key).trim();
-  warn(`The idempotencyKey is "${text}", so this call gets a new one. Check where it comes from`);
+  const text = keyText(key);
+  // The key travels in a header.
+  if (/[^\t -~]/.test(`${text}`)) throw new TypeError("idempotencyKey must be printable ASCII");
+  if (key === undefined || text !== undefined) return text;
+  const given = String(key).trim();
+  warn(`The idempotencyKey is "${given}", so this call gets a new one. Check where it comes from`);
   return undefined;
 }
 

@@ -215,6 +215,9 @@ test.each<[object, string]>([
   [{ at: 5 }, "must be a valid Date"],
   [{ at: null }, "must be a valid Date"],
   [{ delay: new Date(0) }, "For a time, use at"],
+  [{ idempotencyKey: "müller" }, "must be printable ASCII"],
+  [{ idempotencyKey: "a@例.de" }, "must be printable ASCII"],
+  [{ idempotencyKey: "a\nb" }, "must be printable ASCII"],
 ])("a send with %o starts nothing", async (options, message) => {
   const requests = answerWith(five);
 
