@@ -1,5 +1,6 @@
 /** The built-in gRPC methods, which every node serves whatever services are registered. */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Operation } from "#base/operation";
 import type { ResponseGuard } from "#platform/listener/streamed-response";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
@@ -128,6 +129,8 @@ async function* reflect(
   read: () => AsyncGenerator<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
   const { GrpcReflectionService } = await import("./reflection.ts");
+  // That takes about 60 ms the first time, so calls get a turn before the answer.
+  await nextTurn();
   const answering = reflections.get(environment) ?? new GrpcReflectionService(environment, builtIn);
   reflections.set(environment, answering);
   for await (const received of read()) yield answering.answer(received);
