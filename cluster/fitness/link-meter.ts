@@ -15,6 +15,8 @@ const LOAD_SECONDS = { before: 2, after: 4 } as const;
 const PAUSE_MS_MIN = 250;
 /** The first pings after a rest echo old ones, so none is overdue for this many seconds. */
 const WAKING_SECONDS = 3;
+/** Only this many of an outage's last seconds count, so that a single cut is no bad link. */
+const OUTAGE_SECONDS_MAX = 2;
 const WINDOW_MASK = 2 ** LINK_WINDOW_SECONDS - 1;
 
 /**
@@ -64,6 +66,7 @@ export class LinkMeter {
     // A node without vitals does not say when it is loaded.
     if (this.isCrowded || vitals?.isLoaded !== false) this.excuse();
     this.excusePause(vitals?.pausedMs ?? Number.POSITIVE_INFINITY);
+    this.#countOutage();
     this.#secondsSincePing = 0;
     if (rttMs === undefined || echoedAtMs === undefined) return;
     this.#echoedAtMs = echoedAtMs;
@@ -112,6 +115,13 @@ export class LinkMeter {
     this.#restSeconds = Math.max(this.#restSeconds - 1, 0);
     this.#bytesInSecond = 0;
     this.bestRttMs += BEST_RTT_MS_PER_SECOND;
+  }
+
+  /** Nobody notes gaps while the peer counts as down, so the ping that ends them does. */
+  #countOutage(): void {
+    const hasGap = (this.#gaps & ~secondsBefore(this.#secondsSincePing)) !== 0;
+    if (!hasGap || this.#pausedSeconds > 0) return;
+    this.#gaps |= ~secondsBefore(Math.min(this.#secondsSincePing, OUTAGE_SECONDS_MAX));
   }
 
   #noteLate(): void {

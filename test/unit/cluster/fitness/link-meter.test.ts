@@ -111,13 +111,17 @@ test.each([
   ["gap ... pause1000", 1],
   ["gap ... pause1001", 0],
   ["gap . ping100 pause9000", 1],
+  [". gap . ping100", 2],
+  [". gap ......... ping100", 3],
+  [". gap ......... ping100 ......... ping100", 3],
+  [". gap ......... pause250 ping100", 1],
 ])("the steps %s leave %i late seconds", (script, seconds) => {
   expect(play(script).lateSeconds).toBe(seconds);
 });
 
 test.each([
   ["gap . gap . gap .", 1],
-  ["gap . gap . gap . ping100", 3],
+  ["gap . gap . gap . ping100", 4],
   [". wait9000 . gap .", 1],
   [`${".".repeat(30)} gap ...`, 0],
 ])("the steps %s leave %i seconds that need no further ping", (script, seconds) => {
