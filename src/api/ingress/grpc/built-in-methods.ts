@@ -128,9 +128,11 @@ async function* reflect(
   { environment }: GrpcCall,
   read: () => AsyncGenerator<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const { GrpcReflectionService } = await import("./reflection.ts");
-  // That takes about 60 ms the first time, so calls get a turn before the answer.
+  // The first request may just have loaded protobufjs, so calls get a turn before the next module.
+  // Only the second of these waits until the sockets have been read.
   await nextTurn();
+  await nextTurn();
+  const { GrpcReflectionService } = await import("./reflection.ts");
   const answering = reflections.get(environment) ?? new GrpcReflectionService(environment, builtIn);
   reflections.set(environment, answering);
   for await (const received of read()) yield answering.answer(received);
