@@ -113,10 +113,10 @@ export class QueryHandle implements SupervisedRequest {
         this.#wakeScan();
         break;
       case "started":
-        this.isRepeatable = false;
         this.#started.resolve(message.contentType);
         break;
       case "chunk":
+        this.isRepeatable = false;
         this.#chunks.push(message.bytes);
         this.#wakeReader();
         break;

@@ -40,3 +40,15 @@ test("a response without bytes ends", async () => {
 
   expect(await Array.fromAsync((await answer).chunks)).toEqual([]);
 });
+
+test("a query can run again in a new process until its first bytes", async () => {
+  const { handle, answer } = await start();
+  expect(handle.isRepeatable).toBe(true);
+
+  handle.accept(stub({ kind: "started", contentType: "application/json" }));
+  handle.accept(stub({ kind: "chunk", bytes: BYTES }));
+  expect(handle.isRepeatable).toBe(false);
+  handle.accept(stub({ kind: "end" }));
+
+  expect(await Array.fromAsync((await answer).chunks)).toEqual([BYTES]);
+});
