@@ -1,6 +1,6 @@
 // Where the time of an invocation goes, and what is said of it.
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { describeTiming } from "#api/admin/views/describe-timing";
 import { computeInvocationTiming, type InvocationTiming } from "#api/admin/views/time-spent";
 import { typicalStepTimings } from "#api/admin/views/usual-steps";
@@ -130,6 +130,10 @@ describe("a long journal", () => {
   }
 
   test("is timed in many turns", async () => {
+    // A slice ends by the clock, so the count would depend on the speed of the machine.
+    let nowMs = 0;
+    const clock = vi.spyOn(performance, "now").mockImplementation(() => nowMs++ / 200);
+    onTestFinished(() => clock.mockRestore());
     const timed = Array.from({ length: COUNT }, (_, at): Timed => {
       return ["run", `page ${at}`, 1_000 + at, 1_001 + at];
     });
