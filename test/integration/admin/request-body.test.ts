@@ -7,6 +7,7 @@ import { afterEach, expect, test } from "vitest";
 import { AdminError } from "#api/admin/admin-error";
 import { BodyBudget } from "#api/admin/body-size";
 import { readBody } from "#api/admin/exchange";
+import { countTurns } from "#fixtures/count-turns";
 import type { HttpRequest } from "#platform/listener/http-server";
 
 const cleanups: (() => unknown)[] = [];
@@ -74,16 +75,11 @@ test.for([
 ] as const)(
   "chunks come in separate turns if that is asked: %s",
   async ([takesTurns, expected]) => {
-    let turns = 0;
-    const count = (): void => {
-      turns++;
-      next = setImmediate(count);
-    };
-    let next = setImmediate(count);
+    const turns = countTurns();
     const seen: number[] = [];
     async function* iterator() {
       for (const byte of [1, 2, 3, 4]) {
-        seen.push(turns);
+        seen.push(turns());
         yield Uint8Array.of(byte);
       }
     }
@@ -94,7 +90,6 @@ test.for([
       hold: new BodyBudget(0).hold(),
       takesTurns,
     });
-    clearImmediate(next);
 
     expect([...body]).toEqual([1, 2, 3, 4]);
     expect(seen).toEqual(expected);

@@ -1,4 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
+import { countTurns } from "#fixtures/count-turns";
 import { filterInSlices, mapInSlices } from "#platform/in-slices";
 
 const ITEMS = Array.from({ length: 12 }, (_, at) => at);
@@ -10,19 +11,14 @@ test.for([
   [1, [0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 2, 2]],
   [50, ITEMS],
 ] as const)("items of %i ms each are spread over turns", async ([itemMs, expected]) => {
-  let [nowMs, turns] = [0, 0];
+  let nowMs = 0;
   vi.spyOn(performance, "now").mockImplementation(() => nowMs);
-  const count = (): void => {
-    turns++;
-    next = setImmediate(count);
-  };
-  let next = setImmediate(count);
+  const turns = countTurns();
 
   const seen = await mapInSlices(ITEMS, () => {
     nowMs += itemMs;
-    return turns;
+    return turns();
   });
-  clearImmediate(next);
 
   expect(seen).toEqual(expected);
 });

@@ -25,3 +25,25 @@ test("no spelling or place hides a table, and no cut makes one up", async () => 
     "sys_locks",
   ]);
 });
+
+test.for([
+  ["the tail of a word", "xsys_locks", -1, []],
+  ["the tail of a longer word", "xxsys_locks", -2, []],
+  ["a word at the end of a piece", " sys_locks", -2, ["sys_locks"]],
+  ["a word at the start of a piece", " sys_locks", -1, ["sys_locks"]],
+  ["the head of a word at the end of the overlap", " sys_locksx", 2 * 1024 - 10, []],
+] as const)("a cut does not change %s", async ([, text, shift, tables]) => {
+  const sql = " ".repeat(32 * 1024 + shift) + text;
+
+  expect((await summarizeForAudit(sql)).tables).toEqual(tables);
+});
+
+test("a statement gives its first hundred names, wherever the cuts fall", async () => {
+  const keys = Array.from({ length: 101 }, (_, at) => `k${at}`);
+  const comparisons = keys.map((key) => `id = '${key}'`).join(" OR ");
+
+  for (const padding of [0, 32 * 1024 - 1, 32 * 1024, 32 * 1024 + 1]) {
+    const { names } = await summarizeForAudit(" ".repeat(padding) + comparisons);
+    expect(names).toEqual(keys.slice(0, 100).map((key) => `id=${key}`));
+  }
+});

@@ -6,6 +6,7 @@ import { computeInvocationTiming, type InvocationTiming } from "#api/admin/views
 import { typicalStepTimings } from "#api/admin/views/usual-steps";
 import { criticalPath, type Step, stepNamePatternOf } from "#core/journal/index";
 import type { InvocationStatus } from "#core/model/index";
+import { countTurns } from "#fixtures/count-turns";
 import { TestPartition } from "#fixtures/partition";
 import { END, invoke, local, output, PIN, run as runCommand } from "#fixtures/partition-commands";
 import { journalOutlineOf, readJournalOutline } from "#runtime/partition/index";
@@ -119,14 +120,9 @@ describe("a long journal", () => {
 
   /** Turns that the event loop has taken while it was worked on. */
   async function turnsOf(work: Promise<unknown>): Promise<number> {
-    let count = 0;
-    const note = () => {
-      count++;
-      next = setImmediate(note);
-    };
-    let next = setImmediate(note);
-    await work.finally(() => clearImmediate(next));
-    return count;
+    const turns = countTurns();
+    await work;
+    return turns();
   }
 
   test("is timed in many turns", async () => {
