@@ -199,6 +199,8 @@ export class DeploymentClients {
   ): DeploymentReachability {
     return new DeploymentReachability({
       clock,
+      dialsIn: (id) =>
+        parseDeploymentAddress(schema().deployment(id)?.uri ?? "")?.scheme === "dial-in",
       connecting: () => this.#transports.connecting(),
       awaited: () => this.invoker.retries.reviewWaiting(schema),
       onReached: (id, sinceMs) => this.invoker.retries.outages.noteUp(id, sinceMs, "probe"),

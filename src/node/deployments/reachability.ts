@@ -7,6 +7,7 @@ export interface ReachabilityOptions {
   readonly clock: Clock;
   /** Resolves with whether a deployment answers. Returns undefined if it is not registered. */
   probe(id: DeploymentId): Promise<boolean> | undefined;
+  dialsIn(id: DeploymentId): boolean;
   /** Returns the deployments to which requests wait for a connection. */
   connecting(): readonly DeploymentId[];
   /** Returns the deployments whose repair ends the back-off of some calls. */
@@ -27,6 +28,7 @@ interface Watched {
   isProbing: boolean;
   /** The failed probes in a row during which a majority has reached the deployment. */
   contradictions: number;
+  dialsIn?: boolean;
 }
 
 /** A probe begins with the second tick after the last one, or with the next if calls wait. */
@@ -34,6 +36,8 @@ const PROBE_INTERVAL_MS = 1_500;
 export const PROBE_TIMEOUT_MS = 1_900;
 /** Fewer failed probes could only have seen the start or the end of an outage before the others. */
 const CONTRADICTIONS_MIN = 3;
+/** Handlers that dial in find the nodes one by one, so the last node gives them 20 seconds. */
+const DIAL_IN_CONTRADICTIONS_MIN = 10;
 /** The others have said within this time whether they reach a deployment. */
 const ANSWER_MS = 10_000;
 /** A failed call keeps the probes going for this long, which exceeds the usual back-off. */
@@ -162,7 +166,10 @@ export class DeploymentReachability implements DeploymentReach {
     const startedAtMs = clock.monotonicMs();
     watched.isProbing = true;
     // A node that cannot send the probe, for lack of the registry or a key, has nothing to tell.
-    const isReached = await (async () => await this.#options.probe(id))().catch(() => undefined);
+    const isReached = await (async () => {
+      watched.dialsIn = this.#options.dialsIn(id);
+      return await this.#options.probe(id);
+    })().catch(() => undefined);
     watched.isProbing = false;
     if (isReached === undefined) this.#watched.delete(id);
     if (isReached === false && (watched.reachedAtMs ?? -Infinity) < startedAtMs)
@@ -184,7 +191,10 @@ export class DeploymentReachability implements DeploymentReach {
     const isFresh = (atMs = -Infinity) => nowMs - atMs < 2 * PROBE_INTERVAL_MS + PROBE_TIMEOUT_MS;
     this.vitals = {
       doubted: idsOf(({ failures, reachedAtMs }) => !!failures && reachedAtMs === undefined),
-      unreachable: idsOf(({ contradictions }) => contradictions >= CONTRADICTIONS_MIN),
+      unreachable: idsOf(
+        ({ contradictions, dialsIn }) =>
+          contradictions >= (dialsIn ? DIAL_IN_CONTRADICTIONS_MIN : CONTRADICTIONS_MIN),
+      ),
       reached: idsOf(({ reachedAtMs }) => isFresh(reachedAtMs)),
     };
   }

@@ -17,6 +17,7 @@ test("a node that cannot send a probe goes on, and answers once it can", async (
   const probes = [fail, async () => await fail(), async () => true];
   const reach = new DeploymentReachability({
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
+    dialsIn: () => false,
     connecting: () => [],
     awaited: () => [],
     onReached: () => undefined,
@@ -36,6 +37,7 @@ test("twenty deployments for which calls wait are probed every second", async ()
   const seen: string[] = [];
   const reach = new DeploymentReachability({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
+    dialsIn: () => false,
     connecting: () => [],
     awaited: () => ids,
     onReached: (id, sinceMs) => id === "dp_19" && seen.push(`up at ${sinceMs}`),
@@ -62,6 +64,7 @@ test("a deployment that the other machines reach is not probed every second", as
   const probedAtMs: number[] = [];
   const reach = new DeploymentReachability({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
+    dialsIn: () => false,
     connecting: () => [],
     awaited: () => ["dp_1" as DeploymentId],
     onReached: () => undefined,
@@ -75,4 +78,31 @@ test("a deployment that the other machines reach is not probed every second", as
   }
 
   expect(probedAtMs).toEqual([1_000, 3_000]);
+});
+
+test.for([
+  { dialsIn: false, seconds: 5 },
+  { dialsIn: true, seconds: 19 },
+])("a node blames itself for what the others reach: %j", async ({ dialsIn, seconds }) => {
+  const vitals = { doubted: [], reached: ["dp_1"] };
+  const fitness = { peers: () => [2, 3].map((nodeId) => ({ nodeId, vitals })) };
+  let nowMs = 0;
+  const reach = new DeploymentReachability({
+    clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
+    dialsIn: () => dialsIn,
+    connecting: () => [],
+    awaited: () => ["dp_1" as DeploymentId],
+    onReached: () => undefined,
+    onFailed: () => undefined,
+    probe: async () => false,
+  });
+
+  while (reach.vitals.unreachable.length === 0 && nowMs < 60_000) {
+    nowMs += 1_000;
+    reach.tick({ ...ASKING, fitness } as unknown as Cluster);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  expect(nowMs).toBe(seconds * 1_000);
+  expect(reach.vitals.unreachable).toEqual(["dp_1"]);
 });
