@@ -42,7 +42,8 @@ interface Group<V> extends CachedUnit {
 }
 
 const GROUP_WEIGHT = 256;
-const ROW_WEIGHT = 100;
+/** V8 takes this much for an entry of a map, its key and a typed array, without their contents. */
+const ROW_WEIGHT = 290;
 const PAGE_ROWS = 1_000;
 /**
  * Up to this many rows are deleted one by one, since a range deletion slows all readers until

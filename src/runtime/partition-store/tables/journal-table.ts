@@ -31,7 +31,8 @@ import {
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-const ENTRY_WEIGHT = 160;
+/** V8 takes this much for an entry and its typed array, without the body. */
+const ENTRY_WEIGHT = 300;
 /**
  * Fixed overhead that the cache charges for a journal's list of written entries. The list keeps the
  * `CachedJournal` object alive, and holds a copy of the first entry.
