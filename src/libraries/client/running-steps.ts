@@ -26,7 +26,6 @@ interface RunningSteps {
   stopReason?: Error;
   /** `Date` follows the time of a test server, and so do heartbeats. */
   heartbeatAtMs: number;
-  isSending?: boolean;
   hasWarned?: boolean;
 }
 
@@ -107,21 +106,17 @@ export class StepControl {
 
   #beat(): void {
     const [steps, nowMs] = [this.#steps, Date.now()];
-    if (steps.isSending === true || Math.abs(nowMs - steps.heartbeatAtMs) < INTERVAL_MS) return;
+    if (Math.abs(nowMs - steps.heartbeatAtMs) < INTERVAL_MS) return;
     steps.heartbeatAtMs = nowMs;
     // Nodes before version 0.6.0 send no token, and take no heartbeats.
     if (this.#header(TOKEN_HEADER) === undefined) return;
-    steps.isSending = true;
-    void this.#send()
-      .catch((error: unknown) => {
-        if (steps.hasWarned === true || steps.stops.size === 0) return;
-        steps.hasWarned = true;
-        const problem = "A heartbeat has failed, and the step times out unless a later one arrives";
-        this.#context.console?.warn(`${problem}: ${errorMessage(error)}`);
-      })
-      .finally(() => {
-        steps.isSending = false;
-      });
+    // An unanswered heartbeat does not hold up the next, since the step depends on them.
+    void this.#send().catch((error: unknown) => {
+      if (steps.hasWarned === true || steps.stops.size === 0) return;
+      steps.hasWarned = true;
+      const problem = "A heartbeat has failed, and the step times out unless a later one arrives";
+      this.#context.console?.warn(`${problem}: ${errorMessage(error)}`);
+    });
   }
 
   async #send(): Promise<void> {

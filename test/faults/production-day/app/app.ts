@@ -258,7 +258,12 @@ const services = [
   letter,
   ...webhooks,
 ];
-const endpoint = { services: services.filter(Boolean), logger: () => {} };
+/** The log would be huge, so it gets only the lines that may explain a repeated step. */
+function logger(_: unknown, message: unknown): void {
+  if (typeof message !== "string" || !message.includes("heartbeat")) return;
+  console.warn(new Date().toISOString(), message);
+}
+const endpoint = { services: services.filter(Boolean), logger };
 if (SERVER === "serve") {
   const { serve } = await import("stet-library/serve");
   const timeout = SHUTDOWN_SECONDS && { shutdownTimeout: { seconds: Number(SHUTDOWN_SECONDS) } };
