@@ -50,7 +50,8 @@ export const CONDITION_KINDS = {
     severity: "critical",
     isNodeUnfit: true,
     meaning: "Stopped on this node until it restarts",
-    action: "Restart the node; if it stops again, keep the log and report the bug",
+    action:
+      "Restart the node unless it repairs its store; if it stops again, report a bug with its log",
     alertAfter: "0s",
   },
   PARTITION_WITHOUT_LEADER: {

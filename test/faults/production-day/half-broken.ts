@@ -182,7 +182,7 @@ export const HALF_BROKEN: readonly DayEvent[] = [
     async strike({ site, expect }) {
       const node = secondOf(site);
       await site.involve(node);
-      expect(damageOf(node));
+      expect(damageOf(node, "checksum mismatch"));
       // A compaction that meets the bit ends all writes, and so the process.
       const endOutage = site.noteOutage(node);
       harm.flipBit(node, FLIPPED_PLACES);
@@ -281,8 +281,7 @@ function failingReads(): DayEvent {
     async strike({ site, client, expect, note }) {
       const node = nodeOf(site);
       await site.involve(node);
-      // A replica that meets the error stops, and health says so.
-      expect(damageOf(node, new RegExp(`"${node.name}"\\).*Input/output error`)));
+      expect(damageOf(node, "Input/output error"));
       // The node's restart breaks its callers' connections, but may repeat no step.
       site.hasLostNode = true;
       const mend = harm.failReads(node);
@@ -308,10 +307,11 @@ function failingReads(): DayEvent {
   };
 }
 
-function damageOf({ name }: ClusterNode, ...more: readonly RegExp[]): Diagnosis {
+/** A replica that meets the error stops, and health says so. */
+function damageOf({ name }: ClusterNode, error: string): Diagnosis {
   return {
     cause: new RegExp(`"${name}"\\).*(?:store is damaged|damaged store)`),
-    effects: either(anyOf(downOf(name)), BEHIND, ...more),
+    effects: either(anyOf(downOf(name)), BEHIND, new RegExp(`"${name}"\\).*${error}`)),
   };
 }
 
