@@ -105,7 +105,11 @@ export class Part {
       p99Ms: prober.p99Ms,
       ...(aftermath.servedWithinMs && { boundMs: aftermath.servedWithinMs }),
     };
-    const later = this.#client.calls.slice(earlier.length);
+    // The letters of a mailing are noted only at its end, so those of an earlier one are left out.
+    const begun = new Set(earlier);
+    const later = this.#client.calls.filter(
+      (call) => !begun.has(call.replace(/\.\d+$/, "")) && !begun.has(call),
+    );
     const findings = await aftermath.finish?.({ earlier, later });
     const outcome = { ...(await this.end()), pauses, ...(findings && { findings }) };
     return event.isPlanned ? { ...outcome, notCarried: this.#findNotCarried() } : outcome;
