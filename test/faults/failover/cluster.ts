@@ -175,10 +175,10 @@ export class TestCluster extends Harness {
   /**
    * Resolves when all nodes are up and every partition has a leader and all its replicas.
    *
-   * @throws Error with the end of the logs after a minute and a half
+   * @throws Error with the end of the logs after the time, by default a minute and a half
    */
-  async waitUntilSettled(): Promise<void> {
-    const giveUpAtMs = Date.now() + READY_TIMEOUT_MS;
+  async waitUntilSettled(timeoutMs = READY_TIMEOUT_MS): Promise<void> {
+    const giveUpAtMs = Date.now() + timeoutMs;
     let reason: string | undefined = "not asked yet";
     // Each look connects anew and has all nodes report, which would hold up a slow start.
     for (let pauseMs = POLL_MS; Date.now() < giveUpAtMs; pauseMs *= 1.5) {
