@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SeededRandom } from "../crash/seeded-random.ts";
 import { countElections } from "../failover/leaders.ts";
+import { PATIENCE_MS } from "../harness.ts";
 import { Bursts } from "./bursts.ts";
 import { Client } from "./client.ts";
 import type { DayEvent } from "./events.ts";
@@ -86,14 +87,15 @@ export class Part {
       note: progress,
       expect: (it) => health?.expect(it),
     });
-    const earlier = [...this.#client.calls];
+    const begun = new Set(this.#client.calls);
     progress(aftermath.summary);
     this.#bursts.mixed();
     await Promise.all([sleep(FAULT_MS), health?.whenNamed()]);
     if (aftermath.repair !== undefined) {
       progress("the repair begins");
       await aftermath.repair();
-      await Promise.all([site.whenSettled(), health?.whenHealthyAgain()]);
+      // A slow repair fails the check of health, and need not end the day.
+      await Promise.all([site.whenSettled(health && PATIENCE_MS), health?.whenHealthyAgain()]);
     }
     prober.stop();
     stopPrompts?.();
@@ -105,10 +107,9 @@ export class Part {
       p99Ms: prober.p99Ms,
       ...(aftermath.servedWithinMs && { boundMs: aftermath.servedWithinMs }),
     };
-    // The letters of a mailing are noted only at its end, so those of an earlier one are left out.
-    const begun = new Set(earlier);
-    const later = this.#client.calls.filter(
-      (call) => !begun.has(call.replace(/\.\d+$/, "")) && !begun.has(call),
+    // The letters of a mailing are noted only at its end, and count as early as their mailing.
+    const { earlier = [], later = [] } = Object.groupBy(this.#client.calls, (call) =>
+      begun.has(call) || begun.has(call.replace(/\.\d+$/, "")) ? "earlier" : "later",
     );
     const findings = await aftermath.finish?.({ earlier, later });
     const outcome = { ...(await this.end()), pauses, ...(findings && { findings }) };

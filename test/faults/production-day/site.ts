@@ -10,7 +10,7 @@ import { residentBytes } from "../../bench/process-usage.ts";
 import { type ClusterNode, type Target, TestCluster } from "../failover/cluster.ts";
 import { serveNodeNames } from "../failover/harm.ts";
 import { createNamedNetwork, type Network } from "../failover/network.ts";
-import { PATIENCE_MS, until } from "../harness.ts";
+import { until } from "../harness.ts";
 import { balance, Readiness } from "./balancer.ts";
 import type { Installation } from "./install.ts";
 import { WITH_PRIORITY } from "./isolate.ts";
@@ -141,9 +141,8 @@ export class Site {
   }
 
   /** Resolves when all replicas are up, and the balancer uses all nodes. */
-  async whenSettled(): Promise<void> {
-    // A slow repair fails the check of health, and need not end the day.
-    await this.cluster.waitUntilSettled(PATIENCE_MS);
+  async whenSettled(timeoutMs?: number): Promise<void> {
+    await this.cluster.waitUntilSettled(timeoutMs);
     await until(() => this.#readiness.some(({ isReady }) => !isReady) && "a node is not ready");
     this.hasLostNode = false;
   }
