@@ -156,8 +156,10 @@ describe("a peer whose pings are lost", () => {
   });
 
   test("loses a snapshot that stands still too, on both sides", async () => {
-    const options = { settings: { ...settings, snapshotIdleMs: 3_000 } };
-    const [first, second] = [await start(1, options), await start(2, options)];
+    const own = { ...settings, snapshotIdleMs: 3_000 };
+    const first = await start(1, { settings: own });
+    // The receiver notices later, so it has to give up by itself after the sender has.
+    const second = await start(2, { settings: { ...own, silenceMs: 800 } });
     const ends = new Journal<string>();
     second.transport.onSnapshot(async ({ chunks }) => {
       try {

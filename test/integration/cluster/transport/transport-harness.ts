@@ -42,6 +42,8 @@ export class Relay {
   readonly #server: Server;
   readonly #targetPort: () => number;
   readonly #sockets = new Set<Socket>();
+  /** The other ends of these sockets have closed during a freeze. */
+  readonly #closing: Socket[] = [];
   #isFrozen = false;
   port = 0;
   /** While this is set, each direction of a connection carries about that much. */
@@ -65,6 +67,7 @@ export class Relay {
 
   thaw(): void {
     this.#isFrozen = false;
+    for (const socket of this.#closing.splice(0)) socket.destroy();
     for (const socket of this.#sockets) socket.resume();
   }
 
@@ -101,7 +104,8 @@ export class Relay {
       from.on("error", () => undefined);
       from.on("close", () => {
         this.#sockets.delete(from);
-        to.destroy();
+        if (this.#isFrozen) this.#closing.push(to);
+        else to.destroy();
       });
       if (this.#isFrozen) from.pause();
       else from.resume();
