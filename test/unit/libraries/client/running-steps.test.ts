@@ -7,25 +7,46 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-test("a heartbeat that never ends does not hold up the later ones", async () => {
+/** Runs a step that beats each second, and returns the warnings of its attempt. */
+async function beatFor(seconds: number, fetch: () => Promise<Response>): Promise<string[]> {
   vi.useFakeTimers({ now: 0 });
-  const sentAtMs: number[] = [];
-  const answer = new Response(null, { status: 204, headers: { "stet-attempt-state": "running" } });
-  vi.stubGlobal("fetch", () =>
-    sentAtMs.push(Date.now()) === 1 ? new Promise(() => undefined) : Promise.resolve(answer),
-  );
+  vi.stubGlobal("fetch", fetch);
+  const warnings: string[] = [];
   const request = {
     attemptCompletedSignal: new AbortController().signal,
     attemptHeaders: new Map([["stet-heartbeat", "token"]]),
   };
-  const control = new StepControl(stub({ request: () => request }), "http://stet:8080");
-
+  const console = { warn: (text: string) => warnings.push(text) };
+  const control = new StepControl(stub({ request: () => request, console }), "http://stet:8080");
   await control.run(0, async ({ heartbeat }) => {
-    for (let second = 1; second <= 7; second++) {
+    for (let second = 1; second <= seconds; second++) {
       await vi.advanceTimersByTimeAsync(1_000);
       heartbeat();
     }
   });
+  await vi.advanceTimersByTimeAsync(10_000);
+  return warnings;
+}
+
+test("a heartbeat that never ends does not hold up the later ones", async () => {
+  const sentAtMs: number[] = [];
+  const answer = new Response(null, { status: 204, headers: { "stet-attempt-state": "running" } });
+
+  await beatFor(7, () =>
+    sentAtMs.push(Date.now()) === 1 ? new Promise(() => undefined) : Promise.resolve(answer),
+  );
 
   expect(sentAtMs).toEqual([2_000, 4_000, 6_000]);
+});
+
+test.for([
+  [2, []],
+  [9, [expect.stringMatching(/^A heartbeat has failed.*status 503/)]],
+] as const)("refused heartbeats warn once, while a step of %i s runs", async ([seconds, texts]) => {
+  const refuse = () =>
+    new Promise<Response>((resolve) => {
+      setTimeout(resolve, 500, new Response(null, { status: 503 }));
+    });
+
+  expect(await beatFor(seconds, refuse)).toEqual(texts);
 });
