@@ -13,6 +13,8 @@ const HEADERS = [TOKEN_HEADER, NUMBER_HEADER, "x-restate-invocation-id"];
 /** This is below the five seconds that an attempt gets after even the shortest timeouts. */
 const INTERVAL_MS = 2_000;
 const REQUEST_MS_MAX = 4_000;
+/** A step that blocks its event loop would otherwise pile up requests. */
+const REQUESTS_MAX = 3;
 
 /** Stet has told the step of a cancellation that the SDK will see only in the next replay. */
 export class StepCancelled extends Error {
@@ -26,6 +28,7 @@ interface RunningSteps {
   stopReason?: Error;
   /** `Date` follows the time of a test server, and so do heartbeats. */
   heartbeatAtMs: number;
+  requests: number;
   hasWarned?: boolean;
 }
 
@@ -33,10 +36,7 @@ const attempts = new WeakMap<StreamContext, RunningSteps>();
 
 /** Gives the runs of one step their signal, their heartbeat and their number. */
 export class StepControl {
-  /**
-   * Aborts with the attempt, or by `abort`. The SDK's own signal is not enough: it does not abort a
-   * cancelled step, and the handler may keep running for a long time.
-   */
+  /** Aborts with the attempt, or by `abort`. The SDK's own signal misses a cancellation. */
   readonly signal: AbortSignal;
   readonly #ending = new AbortController();
   readonly #context: StreamContext;
@@ -93,7 +93,7 @@ export class StepControl {
   get #steps(): RunningSteps {
     let steps = attempts.get(this.#context);
     if (steps === undefined) {
-      steps = { stops: new Set(), heartbeatAtMs: Date.now() };
+      steps = { stops: new Set(), heartbeatAtMs: Date.now(), requests: 0 };
       attempts.set(this.#context, steps);
     }
     return steps;
@@ -106,17 +106,20 @@ export class StepControl {
 
   #beat(): void {
     const [steps, nowMs] = [this.#steps, Date.now()];
-    if (Math.abs(nowMs - steps.heartbeatAtMs) < INTERVAL_MS) return;
+    if (steps.requests >= REQUESTS_MAX || Math.abs(nowMs - steps.heartbeatAtMs) < INTERVAL_MS)
+      return;
     steps.heartbeatAtMs = nowMs;
     // Nodes before version 0.6.0 send no token, and take no heartbeats.
     if (this.#header(TOKEN_HEADER) === undefined) return;
-    // An unanswered heartbeat does not hold up the next, since the step depends on them.
-    void this.#send().catch((error: unknown) => {
-      if (steps.hasWarned === true || steps.stops.size === 0) return;
-      steps.hasWarned = true;
-      const problem = "A heartbeat has failed, and the step times out unless a later one arrives";
-      this.#context.console?.warn(`${problem}: ${errorMessage(error)}`);
-    });
+    steps.requests++;
+    void this.#send()
+      .catch((error: unknown) => {
+        if (steps.hasWarned || steps.stops.size === 0) return;
+        steps.hasWarned = true;
+        const problem = "A heartbeat has failed, and the step times out unless a later one arrives";
+        this.#context.console?.warn(`${problem}: ${errorMessage(error)}`);
+      })
+      .finally(() => steps.requests--);
   }
 
   async #send(): Promise<void> {

@@ -28,15 +28,19 @@ async function beatFor(seconds: number, fetch: () => Promise<Response>): Promise
   return warnings;
 }
 
-test("a heartbeat that never ends does not hold up the later ones", async () => {
-  const sentAtMs: number[] = [];
+test.for([
+  { answerMs: 3_000, sentAtSeconds: [2, 4, 6, 8, 10, 12] },
+  { answerMs: 7_500, sentAtSeconds: [2, 4, 6, 10, 12] },
+])("up to three heartbeats wait for their answers: %j", async ({ answerMs, sentAtSeconds }) => {
+  const sent: number[] = [];
   const answer = new Response(null, { status: 204, headers: { "stet-attempt-state": "running" } });
 
-  await beatFor(7, () =>
-    sentAtMs.push(Date.now()) === 1 ? new Promise(() => undefined) : Promise.resolve(answer),
-  );
+  await beatFor(12, () => {
+    sent.push(Date.now() / 1_000);
+    return new Promise((resolve) => setTimeout(resolve, answerMs, answer));
+  });
 
-  expect(sentAtMs).toEqual([2_000, 4_000, 6_000]);
+  expect(sent).toEqual(sentAtSeconds);
 });
 
 test.for([
