@@ -199,8 +199,7 @@ export class DeploymentClients {
   ): DeploymentReachability {
     return new DeploymentReachability({
       clock,
-      dialsIn: (id) =>
-        parseDeploymentAddress(schema().deployment(id)?.uri ?? "")?.scheme === "dial-in",
+      dialsIn: (id) => dialInNameOf(schema().deployment(id)) !== undefined,
       connecting: () => this.#transports.connecting(),
       awaited: () => this.invoker.retries.reviewWaiting(schema),
       onReached: (id, sinceMs) => this.invoker.retries.outages.noteUp(id, sinceMs, "probe"),
@@ -214,9 +213,8 @@ export class DeploymentClients {
 
   #probe(deployment: ResolvedDeployment | undefined, asking: DeploymentRequestOptions) {
     if (deployment === undefined || deployment.isBuiltIn) return undefined;
-    const address = parseDeploymentAddress(deployment.uri);
-    if (address?.scheme === "dial-in" && !this.dialIns.isConnected(address.host))
-      return Promise.resolve(false);
+    const name = dialInNameOf(deployment);
+    if (name !== undefined && !this.dialIns.isConnected(name)) return Promise.resolve(false);
     const options = { ...asking, timeoutMs: PROBE_TIMEOUT_MS };
     return probeDeployment(this.#transports.of(deployment), deployment, options);
   }
@@ -224,8 +222,7 @@ export class DeploymentClients {
   /** Returns the workers of a deployment that this node knows. */
   workersOf(deployment: ResolvedDeployment): DeploymentWorker[] {
     // Handlers dial in before their first call, which would create the transport.
-    if (parseDeploymentAddress(deployment.uri)?.scheme === "dial-in")
-      this.#transports.of(deployment);
+    if (dialInNameOf(deployment) !== undefined) this.#transports.of(deployment);
     return this.#transports
       .allOf(deployment.id)
       .flatMap((transport) => transport.stats().workers?.() ?? [])
@@ -242,6 +239,12 @@ export class DeploymentClients {
     this.invoker.close();
     await this.#transports.close();
   }
+}
+
+/** Returns the name under which the handlers of a deployment dial in, if they do. */
+function dialInNameOf(deployment: ResolvedDeployment | undefined): string | undefined {
+  const address = deployment && parseDeploymentAddress(deployment.uri);
+  return address?.scheme === "dial-in" ? address.host : undefined;
 }
 
 function transportSettings(invoker: NodeOptions["configuration"]["invoker"]) {

@@ -28,7 +28,6 @@ interface Watched {
   isProbing: boolean;
   /** The failed probes in a row during which a majority has reached the deployment. */
   contradictions: number;
-  dialsIn?: boolean;
 }
 
 /** A probe begins with the second tick after the last one, or with the next if calls wait. */
@@ -166,10 +165,7 @@ export class DeploymentReachability implements DeploymentReach {
     const startedAtMs = clock.monotonicMs();
     watched.isProbing = true;
     // A node that cannot send the probe, for lack of the registry or a key, has nothing to tell.
-    const isReached = await (async () => {
-      watched.dialsIn = this.#options.dialsIn(id);
-      return await this.#options.probe(id);
-    })().catch(() => undefined);
+    const isReached = await (async () => await this.#options.probe(id))().catch(() => undefined);
     watched.isProbing = false;
     if (isReached === undefined) this.#watched.delete(id);
     if (isReached === false && (watched.reachedAtMs ?? -Infinity) < startedAtMs)
@@ -183,17 +179,18 @@ export class DeploymentReachability implements DeploymentReach {
   }
 
   #publish(): void {
-    const idsOf = (isListed: (watched: Watched) => boolean) =>
+    const idsOf = (isListed: (watched: Watched, id: DeploymentId) => boolean) =>
       [...this.#watched]
-        .flatMap(([id, watched]) => (isListed(watched) ? id : []))
+        .flatMap(([id, watched]) => (isListed(watched, id) ? id : []))
         .slice(0, LISTED_MAX);
     const nowMs = this.#options.clock.monotonicMs();
     const isFresh = (atMs = -Infinity) => nowMs - atMs < 2 * PROBE_INTERVAL_MS + PROBE_TIMEOUT_MS;
     this.vitals = {
       doubted: idsOf(({ failures, reachedAtMs }) => !!failures && reachedAtMs === undefined),
       unreachable: idsOf(
-        ({ contradictions, dialsIn }) =>
-          contradictions >= (dialsIn ? DIAL_IN_CONTRADICTIONS_MIN : CONTRADICTIONS_MIN),
+        ({ contradictions }, id) =>
+          contradictions >= CONTRADICTIONS_MIN &&
+          (contradictions >= DIAL_IN_CONTRADICTIONS_MIN || !this.#options.dialsIn(id)),
       ),
       reached: idsOf(({ reachedAtMs }) => isFresh(reachedAtMs)),
     };
