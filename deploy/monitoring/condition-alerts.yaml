@@ -22,7 +22,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.node_name }}: Stopped on this node until it restarts"
-          description: "Restart the node unless it repairs its store; if it stops again, report a bug with its log"
+          description: "If the store is damaged, see STORE_DAMAGED. Otherwise restart the node, and report a bug with its log"
       - alert: StetPartitionWithoutLeader
         expr: max by (cluster_name, node_name) (stet_condition{code="PARTITION_WITHOUT_LEADER"}) > 0
         for: 10s

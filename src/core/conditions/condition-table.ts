@@ -51,7 +51,8 @@ export const CONDITION_KINDS = {
     isNodeUnfit: true,
     meaning: "Stopped on this node until it restarts",
     action:
-      "Restart the node unless it repairs its store; if it stops again, report a bug with its log",
+      "If the store is damaged, see STORE_DAMAGED. Otherwise restart the node, and report a bug " +
+      "with its log",
     alertAfter: "0s",
   },
   PARTITION_WITHOUT_LEADER: {
