@@ -61,6 +61,8 @@ export interface DayEvent {
 const { balanced, dialled, python, pythonDialled } = DEPLOYMENTS;
 
 const FREEZE_MS = 4_000;
+/** An attempt that began before a registration has started its first step within this time. */
+const START_MS_MAX = 5_000;
 /** Steps take 40 s, so a load at this interval keeps some of them running. */
 const LOAD_INTERVAL_MS = 30_000;
 
@@ -94,6 +96,7 @@ export const EVENTS: readonly DayEvent[] = [
     async strike({ site }) {
       const before = site.workersOf(balanced);
       const names = (await site.deploy(balanced)).map(({ name }) => name);
+      const startedByMs = Date.now() + START_MS_MAX;
       const removed = site.cleansUp ? removeDrained(site) : [];
       const finish = async ({ earlier, later }: Calls): Promise<string[]> => {
         // The contracts stay on the first version until the evening.
@@ -108,10 +111,16 @@ export const EVENTS: readonly DayEvent[] = [
             .runsOf(call)
             .some(({ step, worker }) => step !== "mark" && names.includes(worker));
         const moved = earlier.filter((call) => ranOn(call, old) && hasMoved(call));
+        // A mailing that is under way starts further letters, which are new calls.
+        const isLateLetter = (call: string): boolean => {
+          const [first] = site.ledger.runsOf(call);
+          return first?.step === "post" && first.startMs > startedByMs;
+        };
+        const fresh = [...later, ...earlier.filter(isLateLetter)];
         return [
           ...(await removed),
           ...moved.map((call) => `${call} has changed its deployment`),
-          ...later.filter((call) => ranOn(call, old)).map((call) => `${call} ran on an old worker`),
+          ...fresh.filter((call) => ranOn(call, old)).map((call) => `${call} ran on an old worker`),
         ];
       };
       return { summary: `${names.join(", ")} take the new calls`, finish };

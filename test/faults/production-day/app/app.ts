@@ -7,6 +7,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import * as stet from "stet-library";
+import { logHeartbeats } from "./heartbeat-log.ts";
 import { prompts } from "./prompts.ts";
 import { askProvider, counted, usePool } from "./steps.ts";
 
@@ -263,6 +264,7 @@ function logger(_: unknown, message: unknown): void {
   if (typeof message !== "string" || !message.includes("heartbeat")) return;
   console.warn(new Date().toISOString(), message);
 }
+logHeartbeats();
 const endpoint = { services: services.filter(Boolean), logger };
 if (SERVER === "serve") {
   const { serve } = await import("stet-library/serve");
