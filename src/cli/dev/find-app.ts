@@ -60,6 +60,7 @@ export async function findProjectServers(folder: string | undefined, groupId?: n
   const own = servers.filter((each) => each.groupId === groupId);
   const chosen = (own.length > 0 ? own : servers).filter(({ port }) => port < EPHEMERAL_PORT_MIN);
   return (chosen.length > 0 ? chosen : own)
+    .filter(({ port }, index, list) => list.findIndex((each) => each.port === port) === index)
     .slice(0, PORTS_MAX)
     .map(({ name, port }) => ({ name, address: `http://localhost:${port}` }));
 }
