@@ -8,7 +8,7 @@
  * ingress before that client.
  */
 
-export type { BoundAddress, ListenAddress } from "#platform/listener/listener";
+export type { BoundAddress, ListenAddress } from "#platform/listener/listening-sockets";
 export { createCallSender } from "./caller.ts";
 export type { DialInService } from "./http/environment.ts";
 export { Ingress, type IngressLimits, type IngressOptions } from "./ingress.ts";

@@ -9,12 +9,8 @@ import type { Conditions } from "#core/conditions/condition-table";
 import type { ServerError } from "#core/errors/index";
 import { Http2Server } from "#platform/http2-server/http2-server";
 import type { ConnectionServer } from "#platform/listener/connection-server";
-import {
-  type BoundAddress,
-  type ListenAddress,
-  Listener,
-  type PortTls,
-} from "#platform/listener/listener";
+import { Listener, type PortTls } from "#platform/listener/listener";
+import type { BoundAddress, ListenAddress } from "#platform/listener/listening-sockets";
 import { connectionsMaxOf } from "#platform/listener/open-files";
 import type { ExchangeHandler } from "#platform/listener/server-exchange";
 import type { CallTracer } from "#runtime/calls/call-tracer";

@@ -1,4 +1,4 @@
-import { createServer, type Server, type Socket } from "node:net";
+import type { Server, Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
@@ -10,22 +10,15 @@ import {
 } from "./connection-info.ts";
 import type { HttpProtocol, PortServers } from "./connection-server.ts";
 import { closeLongestIdle } from "./idle-connection.ts";
-import { connectionsMaxOf, isNearOpenFileLimit } from "./open-files.ts";
+import {
+  BACKLOG,
+  type BoundAddress,
+  type ListenAddress,
+  openListeningSockets,
+} from "./listening-sockets.ts";
+import { connectionsMaxOf, isNearOpenFileLimit, listeningSocketsOf } from "./open-files.ts";
 import { PORTS, type PortName } from "./ports.ts";
 import { StartupServer } from "./startup-server.ts";
-
-/** An address to listen on: a TCP address, or the path of a Unix socket. */
-export type ListenAddress =
-  | {
-      readonly host: string;
-      readonly port: number;
-      readonly reusePort?: boolean;
-      /** If true, neither the listener nor its connections keep the process alive. */
-      readonly isBackground?: boolean;
-    }
-  | { readonly path: string };
-
-export type BoundAddress = ListenAddress;
 
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "latin1");
 /** The first byte that a TLS client sends. */
@@ -39,7 +32,6 @@ const TOO_MANY =
   "HTTP/1.1 429 Too Many Requests\r\nconnection: close\r\nretry-after: 1\r\n\r\n" +
   "Too many connections from this address.\n";
 const KEEP_ALIVE_PROBE_MS = 60_000;
-const BACKLOG = 1_024;
 const SHORT_TURN_MS = 1;
 const SHORT_TURN_WAIT_MS = 500;
 /**
@@ -147,27 +139,19 @@ export class Listener {
   }
 
   /** Starts to listen; port 0 picks one. Rejects if the address cannot be bound. */
-  listen(address: ListenAddress): Promise<BoundAddress> {
-    const { promise, resolve, reject } = Promise.withResolvers<BoundAddress>();
+  async listen(address: ListenAddress): Promise<BoundAddress> {
     const endpoint: ListeningEndpoint = { localPort: undefined, openCount: 0 };
-    const isBackground = "isBackground" in address && address.isBackground === true;
-    const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
-      if (isBackground) socket.unref();
-      if (!this.#ensureCapacity(socket, endpoint)) socket.destroy();
-      else if (!this.#admitClient(socket)) socket.end(TOO_MANY, () => socket.destroy());
-      else this.#open(socket, endpoint);
+    const bound = await openListeningSockets(address, {
+      count: listeningSocketsOf(this.#options.port, this.#openFilesMax),
+      onCreated: (server) => this.#accepting.push(server),
+      onConnection: (socket) => {
+        if (!this.#ensureCapacity(socket, endpoint)) socket.destroy();
+        else if (!this.#admitClient(socket)) socket.end(TOO_MANY, () => socket.destroy());
+        else this.#open(socket, endpoint);
+      },
     });
-    server.once("error", reject);
-    this.#accepting.push(server);
-    if (isBackground) server.unref();
-    server.listen({ ...address, backlog: BACKLOG }, () => {
-      server.off("error", reject);
-      const bound = server.address();
-      if (bound === null || typeof bound === "string") return resolve(address);
-      endpoint.localPort = bound.port;
-      resolve({ host: bound.address, port: bound.port });
-    });
-    return promise;
+    if ("port" in bound) endpoint.localPort = bound.port;
+    return bound;
   }
 
   /**
@@ -183,7 +167,7 @@ export class Listener {
    * Stops accepting connections. Existing connections stay open.
    *
    * Closing the listening socket resets the connections in the kernel's accept queue, and Node
-   * accepts only one per event-loop iteration. So this closes when no connection has come for a
+   * accepts only a few per event-loop iteration. So this closes when no connection has come for a
    * while. Meanwhile it leaves new connections unread: a client that waits for its response opens
    * no further connection, so even busy clients become quiet.
    */

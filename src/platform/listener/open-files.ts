@@ -5,6 +5,7 @@ import { PORTS, type PortName } from "./ports.ts";
 /** File descriptors reserved for the log, the store, and those that a process starts with. */
 const OWN_FILES = 80;
 const SHORT_SHARE = 0.95;
+const CONNECTIONS_PER_SOCKET = 64;
 
 /**
  * Returns the limit of open connections on one address of a port.
@@ -19,6 +20,12 @@ export function connectionsMaxOf(port: PortName, openFilesMax: number | undefine
   const shared = Math.max(0, (openFilesMax ?? Number.POSITIVE_INFINITY) - OWN_FILES);
   const wanted = Math.max(connectionsMin, Math.floor(shared * filesShare));
   return Math.min(connectionsMax, wanted);
+}
+
+/** Returns the number of listening sockets on one TCP address: fewer if files are short. */
+export function listeningSocketsOf(port: PortName, openFilesMax: number | undefined): number {
+  const wanted = Math.ceil(connectionsMaxOf(port, openFilesMax) / CONNECTIONS_PER_SOCKET);
+  return Math.min(PORTS[port].socketsMax, wanted);
 }
 
 /**

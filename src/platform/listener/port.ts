@@ -5,7 +5,7 @@ import { operatingSystem } from "#async/operating-system";
 import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { ListenerConfiguration } from "#platform/config/index";
-import type { ListenAddress } from "./listener.ts";
+import type { ListenAddress } from "./listening-sockets.ts";
 import { PORTS, type PortName } from "./ports.ts";
 
 /** The folder in which a port creates its Unix socket, and the logger for a failure to do so. */

@@ -12,9 +12,11 @@ interface PortRow {
   readonly filesShare: number;
   readonly connectionsMin: number;
   readonly connectionsMax: number;
+  /** The most listening sockets on one TCP address. Each accepts one connection per turn. */
+  readonly socketsMax: number;
 }
 
-const FEW_CLIENTS = { filesShare: 0.1, connectionsMin: 8, connectionsMax: 4_096 };
+const FEW_CLIENTS = { filesShare: 0.1, connectionsMin: 8, connectionsMax: 4_096, socketsMax: 1 };
 
 export const PORTS = {
   ingress: {
@@ -25,6 +27,7 @@ export const PORTS = {
     filesShare: 0.6,
     connectionsMin: 1,
     connectionsMax: 65_536,
+    socketsMax: 16,
   },
   streams: {
     socketName: "streams.sock",
@@ -35,6 +38,7 @@ export const PORTS = {
     filesShare: 0.15,
     connectionsMin: 1,
     connectionsMax: 65_536,
+    socketsMax: 16,
   },
   admin: {
     socketName: "admin.sock",

@@ -1,7 +1,11 @@
 import type { Socket } from "node:net";
 import { expect, test } from "vitest";
 import { parseOpenFilesMax } from "#async/operating-system";
-import { connectionsMaxOf, isNearOpenFileLimit } from "#platform/listener/open-files";
+import {
+  connectionsMaxOf,
+  isNearOpenFileLimit,
+  listeningSocketsOf,
+} from "#platform/listener/open-files";
 
 test.each([
   [undefined, 65_536, 4_096],
@@ -16,6 +20,16 @@ test.each([
     expect(connectionsMaxOf("admin", files)).toBe(admin);
   },
 );
+
+test.each([
+  [undefined, 16, 16],
+  [1_024, 9, 3],
+  [128, 1, 1],
+])("of %s open files, %i listen for the ingress and %i for streams", (files, ingress, streams) => {
+  const ports = ["ingress", "streams", "admin", "node"] as const;
+
+  expect(ports.map((port) => listeningSocketsOf(port, files))).toEqual([ingress, streams, 1, 1]);
+});
 
 test("the limit is read from what Linux prints", () => {
   const text =

@@ -1,0 +1,61 @@
+/** Opens the listening sockets of one address. */
+import { once } from "node:events";
+import { createServer, type Server, type Socket } from "node:net";
+import { operatingSystem } from "#async/operating-system";
+
+/** An address to listen on: a TCP address, or the path of a Unix socket. */
+export type ListenAddress =
+  | {
+      readonly host: string;
+      readonly port: number;
+      /** If true, the nodes of this process share the port, and one has found it free. */
+      readonly reusePort?: boolean;
+      /** If true, neither the listener nor its connections keep the process alive. */
+      readonly isBackground?: boolean;
+    }
+  | { readonly path: string };
+
+export type BoundAddress = ListenAddress;
+
+export const BACKLOG = 1_024;
+
+export interface ListeningSocketsOptions {
+  /** The number of sockets on a TCP address, where the system lets them share it. */
+  readonly count: number;
+  /** Gets each socket before it listens. The caller closes them, also after a failure. */
+  onCreated(server: Server): void;
+  onConnection(socket: Socket): void;
+}
+
+/**
+ * Node accepts one connection per listening socket and turn of the event loop. On a busy node, a
+ * heartbeat would wait behind a burst of connections until its step has timed out. So several
+ * sockets share the address, and the kernel spreads the connections among them.
+ *
+ * @throws Error of the system if the address cannot be bound
+ */
+export async function openListeningSockets(
+  address: ListenAddress,
+  { count, onCreated, onConnection }: ListeningSocketsOptions,
+): Promise<BoundAddress> {
+  const isBackground = "isBackground" in address && address.isBackground === true;
+  const listen = async (where: ListenAddress): Promise<Server> => {
+    const server = createServer({ noDelay: true, allowHalfOpen: true }, (socket) =>
+      onConnection(isBackground ? socket.unref() : socket),
+    );
+    onCreated(isBackground ? server.unref() : server);
+    await once(server.listen({ ...where, backlog: BACKLOG }), "listening");
+    return server;
+  };
+  const first = await listen(address);
+  const found = first.address();
+  if (found === null || typeof found === "string") return address;
+  const bound = { host: found.address, port: found.port };
+  if (count === 1 || !operatingSystem.sharesPorts) return bound;
+  const isShared = "reusePort" in address && address.reusePort === true;
+  // The first socket has proved that no other server listens here, which sharing would hide.
+  if (!isShared) first.close();
+  for (let open = isShared ? 1 : 0; open < count; open++)
+    await listen({ ...bound, reusePort: true });
+  return bound;
+}
