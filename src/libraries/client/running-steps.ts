@@ -1,5 +1,4 @@
 /** The steps that an attempt is running: their heartbeats, and their end when Stet asks for it. */
-import { shortScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import { findIngressUrl } from "./ingress-url.ts";
 import type { StepRun, StreamContext } from "./stream-types.ts";
@@ -12,7 +11,8 @@ const NUMBER_HEADER = "stet-attempt";
 const HEADERS = [TOKEN_HEADER, NUMBER_HEADER, "x-restate-invocation-id"];
 /** This is below the five seconds that an attempt gets after even the shortest timeouts. */
 const INTERVAL_MS = 2_000;
-const REQUEST_MS_MAX = 4_000;
+/** A request gets this many seconds. A longer block of the event loop counts as one. */
+const REQUEST_SECONDS_MAX = 4;
 /** A step that blocks its event loop would otherwise pile up requests. */
 const REQUESTS_MAX = 3;
 
@@ -130,7 +130,10 @@ export class StepControl {
       if (value !== undefined) headers.set(name, value);
     }
     const late = new AbortController();
-    const timer = shortScheduler.after(REQUEST_MS_MAX, () => late.abort(new Error("no answer")));
+    let seconds = 0;
+    const timer = setInterval(() => {
+      if (++seconds === REQUEST_SECONDS_MAX) late.abort(new Error("no answer"));
+    }, 1_000);
     try {
       const request = { method: "POST", headers, signal: late.signal };
       const response = await fetch(`${url}/stet.heartbeat`, request);
@@ -141,7 +144,7 @@ export class StepControl {
     } catch (error) {
       throw new Error(`${url}: ${errorMessage((error as Error).cause ?? error)}. ${remedy}`);
     } finally {
-      timer.cancel();
+      clearInterval(timer);
     }
   }
 }

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { afterEach, expect, test, vi } from "vitest";
 import { StepControl } from "#libraries/client/running-steps";
 import { stub } from "../../stub.ts";
@@ -8,7 +9,7 @@ afterEach(() => {
 });
 
 /** Runs a step that beats each second, and returns the warnings of its attempt. */
-async function beatFor(seconds: number, fetch: () => Promise<Response>): Promise<string[]> {
+async function beatFor(seconds: number, fetch: typeof globalThis.fetch): Promise<string[]> {
   vi.useFakeTimers({ now: 0 });
   vi.stubGlobal("fetch", fetch);
   const warnings: string[] = [];
@@ -53,4 +54,17 @@ test.for([
     });
 
   expect(await beatFor(seconds, refuse)).toEqual(texts);
+});
+
+test("a heartbeat without an answer is given up after 4 s", async () => {
+  const endedAtMs: number[] = [];
+
+  const warnings = await beatFor(7, async (_, request) => {
+    await once(request?.signal as AbortSignal, "abort");
+    endedAtMs.push(Date.now());
+    throw request?.signal?.reason;
+  });
+
+  expect(endedAtMs).toEqual([6_000, 8_000, 10_000]);
+  expect(warnings).toEqual([expect.stringContaining("no answer")]);
 });
