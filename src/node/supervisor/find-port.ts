@@ -1,7 +1,7 @@
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createServer, type Server } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ListenerConfiguration } from "#platform/config/index";
+import type { ListenerConfiguration, StetConfiguration } from "#platform/config/index";
 import { type Listenable, Port } from "#platform/listener/port";
 import type { PortName } from "#platform/listener/ports";
 
@@ -10,23 +10,32 @@ const TRIES_MAX = 10;
 const PAUSE_MS = 100;
 
 /**
- * Checks that no other process listens on a port, and picks a free port if it is 0. Without this
- * check, a second server could join the nodes that share the port, and silently take half of the
- * connections.
+ * Checks that nothing else listens on the ports, and picks a free one for each that is 0. Without
+ * this check, a second server could join the nodes that share a port, and silently take half of the
+ * connections. So could the streams port join the ingress, which is why all are held at once.
  */
-export async function checkOrPickPort(
-  name: PortName,
-  listener: ListenerConfiguration,
-): Promise<number> {
+export async function checkOrPickPorts({ ingress, streams, node }: StetConfiguration) {
+  const held: Server[] = [];
+  try {
+    return {
+      ingressPort: await hold("ingress", ingress.listener, held),
+      streamsPort: streams.listener && (await hold("streams", streams.listener, held)),
+      nodePort: await hold("node", node.listener, held),
+    };
+  } finally {
+    await Promise.all(held.map((server) => once(server.close(), "close")));
+  }
+}
+
+async function hold(name: PortName, listener: ListenerConfiguration, held: Server[]) {
   let found = listener.port;
   const probe: Listenable = {
     async listen(address) {
-      const server = createServer().listen(address);
+      const server = createServer((socket) => socket.destroy()).listen(address);
       await once(server, "listening");
       const bound = server.address();
       if (typeof bound === "object" && bound !== null) found = bound.port;
-      server.close();
-      await once(server, "close");
+      held.push(server);
       return address;
     },
   };

@@ -5,7 +5,7 @@ import { assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
 import type { Logger } from "#base/logger";
 import type { StetConfiguration } from "#platform/config/index";
-import { checkOrPickPort } from "./find-port.ts";
+import { checkOrPickPorts } from "./find-port.ts";
 import { NodeCountFile, type NodeCounts } from "./node-count.ts";
 import { NodeCountChange } from "./node-count-change.ts";
 import { type WorkerAssignment, workerFolderOf, workerNameOf } from "./worker.ts";
@@ -67,12 +67,8 @@ class Machine {
 
   async run(): Promise<0 | 1> {
     const { configuration, logger, stopped } = this.#options;
-    const { node, ingress, streams, worker } = configuration;
-    const ports = {
-      ingressPort: await checkOrPickPort("ingress", ingress.listener),
-      streamsPort: streams.listener && (await checkOrPickPort("streams", streams.listener)),
-      nodePort: await checkOrPickPort("node", node.listener),
-    };
+    const { node, worker } = configuration;
+    const ports = await checkOrPickPorts(configuration);
     void stopped.then(() => this.#stop());
     const before = this.#counts.read();
     const wanted = worker.threadCount;

@@ -124,6 +124,13 @@ test("a second server does not share the port by accident", { timeout: TIMEOUT_M
   await expect(second).rejects.toThrow(/another process listens there.*ingress\.bind-port/);
 });
 
+test("the streams port does not share the ingress's", { timeout: TIMEOUT_MS }, async () => {
+  const ports = await findFreePorts(3);
+  const settings = { WORKER__THREADS: "2", STREAMS__BIND_ADDRESS: `127.0.0.1:${ports[0]}` };
+  const started = NodeProcess.start({ ports, settings });
+  await expect(started).rejects.toThrow(/listens there.*streams\.bind-address/);
+});
+
 test("a removal that was interrupted is finished", { timeout: TIMEOUT_MS }, async () => {
   const { nodeId } = (await nodeCalled("node-1.2")) ?? {};
   await ask("nodes.setWorkerState", { nodeId, workerState: "draining" });
