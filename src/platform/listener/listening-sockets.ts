@@ -44,7 +44,8 @@ export async function openListeningSockets(
       onConnection(isBackground ? socket.unref() : socket),
     );
     onCreated(isBackground ? server.unref() : server);
-    await once(server.listen({ ...where, backlog: BACKLOG }), "listening");
+    // In a worker of `node:cluster`, a socket that is not exclusive would close too late.
+    await once(server.listen({ ...where, backlog: BACKLOG, exclusive: true }), "listening");
     return server;
   };
   const first = await listen(address);

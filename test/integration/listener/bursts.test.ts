@@ -34,7 +34,7 @@ test.for([false, true])(
   },
 );
 
-test("a second server cannot join the sockets of the first", async () => {
+test("a second node cannot join the sockets of the first", async () => {
   const { port } = await listen(0);
 
   await expect(listen(port)).rejects.toMatchObject({ code: "EADDRINUSE" });
