@@ -39,7 +39,7 @@ const EXEMPT: Readonly<Record<string, readonly string[]>> = {
     "src/backup/backups/log-archiver.ts ARCHIVE_WAIT_MS_MAX",
     "src/cli/operator/commands/nodes.ts REMOVE_REQUESTS_MAX",
     "src/libraries/client/draft-writer.ts REQUEST_MS_MAX",
-    "src/libraries/client/running-steps.ts REQUEST_MS_MAX",
+    "src/libraries/client/running-steps.ts REQUEST_SECONDS_MAX",
   ],
   "it refuses nothing, though it stands near a refusal": [
     "src/cli/admin/scopes/erase-scope.ts REFUSALS_MAX",
