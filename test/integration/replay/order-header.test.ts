@@ -296,9 +296,11 @@ test("each side of a gradual release has its own order", async () => {
 
   const ends = new Set();
   for (const { invocationId: id } of sent) {
+    // A call that has not started has no pin yet.
+    const [order] = `${await resultOf(id)}`.split(":");
     const query = `SELECT pinned_deployment_id AS pin FROM sys_invocation WHERE id = '${id}'`;
     const [row] = await rowsOf(server)<{ pin: string }>(query);
-    ends.add(`${row?.pin === nextId} ${`${await resultOf(id)}`.split(":")[0]}`);
+    ends.add(`${row?.pin === nextId} ${order}`);
   }
   expect(ends).toEqual(new Set(["false none", "true 3"]));
 });
