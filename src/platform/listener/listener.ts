@@ -142,7 +142,7 @@ export class Listener {
   async listen(address: ListenAddress): Promise<BoundAddress> {
     const endpoint: ListeningEndpoint = { localPort: undefined, openCount: 0 };
     const bound = await openListeningSockets(address, {
-      count: listeningSocketsOf(this.#options.port, this.#openFilesMax),
+      count: listeningSocketsOf(this.#options.port, this.#connectionsMax),
       onCreated: (server) => this.#accepting.push(server),
       onConnection: (socket) => {
         if (!this.#ensureCapacity(socket, endpoint)) socket.destroy();

@@ -52,7 +52,7 @@ export async function openListeningSockets(
   const found = first.address();
   if (found === null || typeof found === "string") return address;
   const bound = { host: found.address, port: found.port };
-  if (count === 1 || !operatingSystem.sharesPorts) return bound;
+  if (count <= 1 || !operatingSystem.sharesPorts) return bound;
   const isShared = "reusePort" in address && address.reusePort === true;
   // The first socket has proved that no other server listens here, which sharing would hide.
   if (!isShared) first.close();

@@ -22,10 +22,9 @@ export function connectionsMaxOf(port: PortName, openFilesMax: number | undefine
   return Math.min(connectionsMax, wanted);
 }
 
-/** Returns the number of listening sockets on one TCP address: fewer if files are short. */
-export function listeningSocketsOf(port: PortName, openFilesMax: number | undefined): number {
-  const wanted = Math.ceil(connectionsMaxOf(port, openFilesMax) / CONNECTIONS_PER_SOCKET);
-  return Math.min(PORTS[port].socketsMax, wanted);
+/** Returns the number of listening sockets on one TCP address: fewer for few connections. */
+export function listeningSocketsOf(port: PortName, connectionsMax: number): number {
+  return Math.min(PORTS[port].socketsMax, Math.ceil(connectionsMax / CONNECTIONS_PER_SOCKET));
 }
 
 /**

@@ -22,13 +22,17 @@ test.each([
 );
 
 test.each([
-  [undefined, 16, 16],
-  [1_024, 9, 3],
-  [128, 1, 1],
-])("of %s open files, %i listen for the ingress and %i for streams", (files, ingress, streams) => {
+  [65_536, 16],
+  [566, 9],
+  [65, 2],
+  [64, 1],
+  [1, 1],
+])("a public port for %i connections has %i listening sockets", (connections, sockets) => {
   const ports = ["ingress", "streams", "admin", "node"] as const;
 
-  expect(ports.map((port) => listeningSocketsOf(port, files))).toEqual([ingress, streams, 1, 1]);
+  const counts = ports.map((port) => listeningSocketsOf(port, connections));
+
+  expect(counts).toEqual([sockets, sockets, 1, 1]);
 });
 
 test("the limit is read from what Linux prints", () => {
