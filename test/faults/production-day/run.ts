@@ -135,7 +135,8 @@ async function runDay(options: Options, folder: string): Promise<number> {
 async function playDay(site: Site, options: Options, report: Report): Promise<void> {
   const { events, stops, seed, minutes, isShort } = options;
   const random = new SeededRandom(seed);
-  const hopeless = site.sortsErrors ? await HopelessTenant.start() : undefined;
+  const hasPrompts = site.sortsErrors && events.length > 0;
+  const hopeless = hasPrompts ? await HopelessTenant.start() : undefined;
   const begin = (name: string): Promise<Part> => {
     const progress = (text: string) => say(`${name}: ${text}`);
     return Part.begin(name, { site, random: random.fork(), isShort, hopeless, progress });
