@@ -8,7 +8,7 @@ export type ListenAddress =
   | {
       readonly host: string;
       readonly port: number;
-      /** If true, the nodes of this process share the port, and one has found it free. */
+      /** If true, the nodes of this machine share the port, and their parent has found it free. */
       readonly reusePort?: boolean;
       /** If true, neither the listener nor its connections keep the process alive. */
       readonly isBackground?: boolean;
