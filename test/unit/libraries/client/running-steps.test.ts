@@ -42,6 +42,7 @@ test.for([
   });
 
   expect(sent).toEqual(sentAtSeconds);
+  expect(vi.getTimerCount()).toBe(0);
 });
 
 test.for([
