@@ -167,7 +167,7 @@ export class Listener {
    * Stops accepting connections. Existing connections stay open.
    *
    * Closing the listening socket resets the connections in the kernel's accept queue, and Node
-   * accepts only a few per event-loop iteration. So this closes when no connection has come for a
+   * accepts only one per socket and turn. So this closes when no connection has come for a
    * while. Meanwhile it leaves new connections unread: a client that waits for its response opens
    * no further connection, so even busy clients become quiet.
    */

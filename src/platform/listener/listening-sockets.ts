@@ -29,7 +29,7 @@ export interface ListeningSocketsOptions {
 
 /**
  * Node accepts one connection per listening socket and turn of the event loop. On a busy node, a
- * heartbeat would wait behind a burst of connections until its step has timed out. So several
+ * heartbeat could wait behind a burst of connections until its step has timed out. So several
  * sockets share the address, and the kernel spreads the connections among them.
  *
  * @throws Error of the system if the address cannot be bound
