@@ -68,7 +68,8 @@ class Machine {
   async run(): Promise<0 | 1> {
     const { configuration, logger, stopped } = this.#options;
     const { node, worker } = configuration;
-    const ports = await checkOrPickPorts(configuration);
+    using locks = new DisposableStack();
+    const ports = await checkOrPickPorts(configuration, locks);
     void stopped.then(() => this.#stop());
     const before = this.#counts.read();
     const wanted = worker.threadCount;

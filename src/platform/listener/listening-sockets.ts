@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Server, type Socket } from "node:net";
 import { operatingSystem } from "#async/operating-system";
+import { lockAddress } from "./address-lock.ts";
 
 /** An address to listen on: a TCP address, or the path of a Unix socket. */
 export type ListenAddress =
@@ -22,7 +23,7 @@ export const BACKLOG = 1_024;
 export interface ListeningSocketsOptions {
   /** The number of sockets on a TCP address, where the system lets them share it. */
   readonly count: number;
-  /** Gets each socket before it listens. The caller closes them, also after a failure. */
+  /** Gets each socket that is opened. The caller closes them, also after a failure. */
   onCreated(server: Server): void;
   onConnection(socket: Socket): void;
 }
@@ -52,11 +53,22 @@ export async function openListeningSockets(
   const found = first.address();
   if (found === null || typeof found === "string") return address;
   const bound = { host: found.address, port: found.port };
-  if (count <= 1 || !operatingSystem.sharesPorts) return bound;
-  const isShared = "reusePort" in address && address.reusePort === true;
-  // The first socket has proved that no other server listens here, which sharing would hide.
-  if (!isShared) first.close();
-  for (let open = isShared ? 1 : 0; open < count; open++)
-    await listen({ ...bound, reusePort: true });
+  if (!operatingSystem.sharesPorts || count <= 1) return bound;
+  const shared = { ...bound, reusePort: true };
+  if (!("reusePort" in address && address.reusePort === true)) {
+    // The first socket has proved that no other server listens here, which sharing would hide.
+    const lock = await lockAddress(bound.host, bound.port);
+    if (lock === undefined) return bound;
+    onCreated(lock);
+    first.close();
+    try {
+      await listen(shared);
+    } catch {
+      // A sandbox may lack the option. Any other failure happens again here.
+      await listen(bound);
+      return bound;
+    }
+  }
+  for (let open = 1; open < count; open++) await listen(shared);
   return bound;
 }

@@ -1,8 +1,9 @@
 // Method: real connections wait in the kernel's queues, and the test counts turns, not time.
-import { connect, type Socket } from "node:net";
+import { once } from "node:events";
+import { connect, Server, type Socket } from "node:net";
 import process from "node:process";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Listener } from "#platform/listener/listener";
 import { skipWhen } from "../../fixtures/skip.ts";
 
@@ -46,4 +47,21 @@ test("a closed listener frees its port", async () => {
   await listener.close();
 
   expect((await listen(port)).port).toBe(port);
+});
+
+test.for(["reusePort", "path"])("a node listens where a sandbox forbids %s", async (option) => {
+  const { listen: original } = Server.prototype;
+  using _ = vi.spyOn(Server.prototype, "listen").mockImplementation(function (where) {
+    if (!where[option]) return original.call(this, where);
+    const error = Object.assign(new Error("operation not supported"), { code: "ENOTSUP" });
+    process.nextTick(() => this.emit("error", error));
+    return this;
+  });
+
+  const { port } = await listen(0);
+
+  expect(String(await once(connect(port, "127.0.0.1").end("GET / HTTP/1.1"), "data"))).toBe(
+    "served",
+  );
+  await expect(listen(port)).rejects.toMatchObject({ code: "EADDRINUSE" });
 });

@@ -1,12 +1,24 @@
-import { expect, test } from "vitest";
+import { Server } from "node:net";
+import process from "node:process";
+import { expect, test, vi } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { checkOrPickPorts } from "#node/supervisor/find-port";
+import { Listener } from "#platform/listener/listener";
+import { skipWhen } from "../../fixtures/skip.ts";
 
-function check(ingress: object, streams: object) {
+const ON_LINUX = skipWhen(process.platform !== "linux", "only Linux lets sockets share a port");
+
+async function lock(ingress: object, streams: object, locks: DisposableStack) {
   const on = (listener: object) => ({
     listener: { listenMode: "tcp", host: "127.0.0.1", port: 0, ...listener },
   });
-  return checkOrPickPorts({ ingress: on(ingress), streams: on(streams), node: on({}) } as never);
+  const configuration = { ingress: on(ingress), streams: on(streams), node: on({}) };
+  return await checkOrPickPorts(configuration as never, locks);
+}
+
+async function check(ingress: object, streams: object) {
+  using locks = new DisposableStack();
+  return await lock(ingress, streams, locks);
 }
 
 test("the streams port may differ from the ingress in its number or its host", async () => {
@@ -14,7 +26,40 @@ test("the streams port may differ from the ingress in its number or its host", a
 
   expect(await check({ port }, { port: other })).toMatchObject({ streamsPort: other });
   expect(await check({ port, host: "0.0.0.0" }, { port })).toMatchObject({ streamsPort: port });
-  await expect(check({ port }, { port })).rejects.toThrow("has the address of the ingress");
+});
+
+test("the streams port cannot have the address of the ingress", ON_LINUX, async () => {
+  const [port] = await findFreePorts(1);
+
+  await expect(check({ port }, { port })).rejects.toThrow(`${port} for the streams port`);
+});
+
+test(
+  "no other server gets a port before the machine's nodes have opened it",
+  ON_LINUX,
+  async () => {
+    using locks = new DisposableStack();
+    const { ingressPort: port } = await lock({}, {}, locks);
+    const http1 = { accept() {} };
+    const single = new Listener({ port: "ingress", servers: { http1, http2: http1 } });
+
+    await expect(check({ port }, {})).rejects.toThrow("another process listens there");
+    await expect(single.listen({ host: "127.0.0.1", port })).rejects.toThrow("EADDRINUSE");
+    await single.close();
+  },
+);
+
+test("a number that the system picks twice is picked again", ON_LINUX, async () => {
+  const [port] = await findFreePorts(1);
+  const { listen } = Server.prototype;
+  let picks = 0;
+  using _ = vi.spyOn(Server.prototype, "listen").mockImplementation(function (where) {
+    return listen.call(this, where.port === 0 && picks++ < 2 ? { ...where, port } : where);
+  });
+
+  const { ingressPort, streamsPort } = await check({}, {});
+
+  expect([ingressPort === port, streamsPort === port, picks]).toEqual([true, false, 4]);
 });
 
 test("ports without TCP share no address, and a port of 0 is picked", async () => {

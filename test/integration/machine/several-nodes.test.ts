@@ -128,7 +128,7 @@ test("the streams port does not share the ingress's", { timeout: TIMEOUT_MS }, a
   const ports = await findFreePorts(3);
   const settings = { WORKER__THREADS: "2", STREAMS__BIND_ADDRESS: `127.0.0.1:${ports[0]}` };
   const started = NodeProcess.start({ ports, settings });
-  await expect(started).rejects.toThrow(/address of the ingress.*streams\.bind-address/);
+  await expect(started).rejects.toThrow(/for the streams port.*streams\.bind-address/);
 });
 
 test("a removal that was interrupted is finished", { timeout: TIMEOUT_MS }, async () => {
