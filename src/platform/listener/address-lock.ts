@@ -12,9 +12,11 @@ import { operatingSystem } from "#async/operating-system";
  */
 export async function lockAddress(host: string, port: number): Promise<Server | undefined> {
   if (!operatingSystem.sharesPorts) return undefined;
+  // The wildcard of IPv6 includes that of IPv4, so they are one address.
+  const path = `\0stet/${host === "0.0.0.0" ? "::" : host}:${port}`;
   const lock = createServer((socket) => socket.destroy()).unref();
   try {
-    await once(lock.listen({ path: `\0stet/${host}:${port}`, exclusive: true }), "listening");
+    await once(lock.listen({ path, exclusive: true }), "listening");
     return lock;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "EADDRINUSE") throw error;

@@ -84,7 +84,7 @@ export class Port<Listeners extends Listenable> {
       const reason = code === "EADDRINUSE" ? "another process listens there" : String(error);
       throw new Error(
         `Cannot listen on ${host}:${port} for the ${this.#name} port: ${reason}. ` +
-          `Stop it, or choose another with "${PORTS[this.#name].setting}"`,
+          `Stop it, or give this port an address of its own with "${PORTS[this.#name].setting}"`,
         { cause: error },
       );
     }

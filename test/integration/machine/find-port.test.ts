@@ -28,10 +28,16 @@ test("the streams port may differ from the ingress in its number or its host", a
   expect(await check({ port, host: "0.0.0.0" }, { port })).toMatchObject({ streamsPort: port });
 });
 
-test("the streams port cannot have the address of the ingress", ON_LINUX, async () => {
+test.for([
+  ["127.0.0.1", "127.0.0.1"],
+  ["::", "0.0.0.0"],
+  ["0.0.0.0", "::"],
+])("an ingress on %s and a streams port on %s need two numbers", ON_LINUX, async ([one, other]) => {
   const [port] = await findFreePorts(1);
 
-  await expect(check({ port }, { port })).rejects.toThrow(`${port} for the streams port`);
+  const checked = check({ port, host: one }, { port, host: other });
+
+  await expect(checked).rejects.toThrow(`${port} for the streams port`);
 });
 
 test(
