@@ -54,10 +54,10 @@ const RECIPES: Readonly<Record<HalfFaultName, Recipe>> = {
   "wrong-clock": { strike: (_, node) => harm.advanceClock(node) },
   "flipped-bit": {
     strike(_, node) {
-      harm.flipBit(node);
+      harm.flipBits(node);
       return () => {};
     },
-    // A comparison makes the node read the damaged block, unless that is in its cache.
+    // A comparison makes the node read the damaged blocks, except those in its cache.
     isHandled: async (cluster, node) =>
       (await verifyReplicas(cluster)).every(({ kind }) => kind === "equal") &&
       harm.hasReplacedStore(node),

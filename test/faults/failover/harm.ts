@@ -100,19 +100,28 @@ export function slowLookUps(names: NameServer): Mend {
   };
 }
 
-/** Flips bits, evenly spread over the node's largest table file. Only the node can mend that. */
-export function flipBit({ name, process }: ClusterNode, placeCount = 1): void {
-  const [largest] = globSync(join(process.dataFolder, "db/**/*.sst"))
+/**
+ * Flips bits, evenly spread over the node's largest table files. Only the node can mend that. One
+ * bit could go unnoticed: the node never reads a cached block again, not even for a compaction.
+ */
+export function flipBits({ name, process }: ClusterNode): void {
+  const [files, places] = [3, 32];
+  const largest = globSync(join(process.dataFolder, "db/**/*.sst"))
     .map((path) => ({ path, size: statSync(path, { throwIfNoEntry: false })?.size ?? 0 }))
-    .toSorted((a, b) => b.size - a.size);
-  if (largest === undefined) throw new Error(`${name} has no table file yet`);
-  const [file, byte] = [openSync(largest.path, "r+"), Buffer.alloc(1)];
-  for (let place = 1; place <= placeCount; place++) {
-    const at = Math.floor((largest.size * place) / (placeCount + 1));
-    readSync(file, byte, 0, 1, at);
-    writeSync(file, Buffer.of(byte.readUint8() ^ 4), 0, 1, at);
+    .filter(({ size }) => size > 0)
+    .toSorted((a, b) => b.size - a.size)
+    .slice(0, files)
+    .map(({ path, size }) => ({ file: openSync(path, "r+"), size }));
+  if (largest.length === 0) throw new Error(`${name} has no table file yet`);
+  const byte = Buffer.alloc(1);
+  for (const { file, size } of largest) {
+    for (let place = 1; place <= places; place++) {
+      const at = Math.floor((size * place) / (places + 1));
+      readSync(file, byte, 0, 1, at);
+      writeSync(file, Buffer.of(byte.readUint8() ^ 4), 0, 1, at);
+    }
+    closeSync(file);
   }
-  closeSync(file);
 }
 
 /** Reads of the node's present files of large values fail. The cluster needs `isBreakable`. */

@@ -22,8 +22,6 @@ const PROBATION_MS = 30_000;
 const SAVED_BYTES = 100_000;
 /** `faulty.c` reads its control file every 20 ms. */
 const FAULT_NOTICED_MS = 100;
-/** A block that the node has cached is never read again: a compaction rewrites it from there. */
-const FLIPPED_PLACES = 8;
 const ADMIN = ["--admin", "http://stet:9070"];
 
 /** These nodes have been unfit since their start, so a relapse would double their probation. */
@@ -185,14 +183,15 @@ export const HALF_BROKEN: readonly DayEvent[] = [
       expect(damageOf(node, "checksum mismatch"));
       // A compaction that meets the bit ends all writes, and so the process.
       const endOutage = site.noteOutage(node);
-      harm.flipBit(node, FLIPPED_PLACES);
+      harm.flipBits(node);
       const verify = () => site.stet("partitions", "verify", ...ADMIN);
       const first = verify();
       return {
-        summary: `bits flip in a table file of ${node.name}`,
+        summary: `bits flip in table files of ${node.name}`,
         async repair() {
-          await first;
-          await until(() => !harm.hasReplacedStore(node) && "the node keeps its store");
+          const { stdout, stderr } = await first;
+          const kept = `the node keeps its store, and verify has said: ${stdout}${stderr}`;
+          await until(() => !harm.hasReplacedStore(node) && kept);
           await site.whenSettled().then(endOutage);
         },
         async finish() {
