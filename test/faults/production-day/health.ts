@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { findNotices, findProblems } from "#core/cluster-status/index";
 import { readStatus } from "../failover/leaders.ts";
 import { poll } from "../harness.ts";
+import type { SaturationWatch } from "./saturation.ts";
 import type { Site } from "./site.ts";
 
 const PAUSE_MS = 2_000;
@@ -45,6 +46,8 @@ export class HealthWatch {
   readonly falseAlarms: string[] = [];
   /** The time from the fault until health named its cause. */
   namedAfterMs: number | undefined;
+  /** If this is set, health may say that a node is saturated, where the kernel confirms it. */
+  saturation: SaturationWatch | undefined;
   #expected: (Diagnosis & { readonly sinceMs: number }) | undefined;
   /** The last answer was `healthy` if this is set. It is the time of its question. */
   #healthyAtMs: number | undefined;
@@ -101,6 +104,7 @@ export class HealthWatch {
         const { outages, weaknesses } = findProblems(status);
         const problems = [...outages, ...weaknesses];
         answeredMs = Date.now();
+        this.saturation?.sample();
         this.#healthyAtMs = problems.length === 0 ? askedMs : undefined;
         this.#judge(problems.map(messageOf), findNotices(status).map(messageOf));
       } catch (error) {
@@ -119,7 +123,9 @@ export class HealthWatch {
     const isCause = (problem: string) => expected?.cause?.test(problem);
     const isNamed = expected !== undefined && [...problems, ...notices].some(isCause);
     if (isNamed) this.namedAfterMs ??= Date.now() - expected.sinceMs;
-    const untrue = problems.filter((each) => !isCause(each) && !expected?.effects?.test(each));
+    const isEffect = (problem: string) =>
+      expected?.effects?.test(problem) || this.saturation?.confirms(problem);
+    const untrue = problems.filter((each) => !isCause(each) && !isEffect(each));
     this.#untrueInARow = untrue.length === 0 ? 0 : this.#untrueInARow + 1;
     if (this.#untrueInARow === 1) this.falseAlarms.push(untrue.join("; "));
     if (this.#untrueInARow < UNTRUE_IN_A_ROW_MIN) return;
