@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ListenerConfiguration, StetConfiguration } from "#platform/config/index";
-import { lockAddress } from "#platform/listener/address-lock";
+import { addressKey, lockAddress } from "#platform/listener/address-lock";
 import { type Listenable, Port } from "#platform/listener/port";
 import type { PortName } from "#platform/listener/ports";
 
@@ -12,16 +12,25 @@ const PAUSE_MS = 100;
 
 /**
  * Returns the ports of the machine's nodes, after it has found them free. They stay locked against
- * other servers, and against each other, until `locks` is disposed.
+ * other servers until `locks` is disposed.
  *
  * @throws Error if one is taken
  */
 export async function checkOrPickPorts(configuration: StetConfiguration, locks: DisposableStack) {
   const { ingress, streams, node } = configuration;
+  // The machine's own ports also have to differ where the system has no locks.
+  const own = new Set<string>();
+  const claim = async ({ address, port }: AddressInfo): Promise<void> => {
+    const key = addressKey(address, port);
+    if (own.has(key)) throw Object.assign(new Error(`${key} is taken`), { code: "EADDRINUSE" });
+    const lock = await lockAddress(address, port);
+    locks.defer(() => lock?.close());
+    own.add(key);
+  };
   return {
-    ingressPort: await checkOrPickPort("ingress", ingress.listener, locks),
-    streamsPort: streams.listener && (await checkOrPickPort("streams", streams.listener, locks)),
-    nodePort: await checkOrPickPort("node", node.listener, locks),
+    ingressPort: await checkOrPickPort("ingress", ingress.listener, claim),
+    streamsPort: streams.listener && (await checkOrPickPort("streams", streams.listener, claim)),
+    nodePort: await checkOrPickPort("node", node.listener, claim),
   };
 }
 
@@ -33,7 +42,7 @@ export async function checkOrPickPorts(configuration: StetConfiguration, locks: 
 async function checkOrPickPort(
   name: PortName,
   listener: ListenerConfiguration,
-  locks: DisposableStack,
+  claim: (bound: AddressInfo) => Promise<void>,
 ): Promise<number> {
   let found = listener.port;
   const probe: Listenable = {
@@ -42,8 +51,7 @@ async function checkOrPickPort(
       await once(server, "listening");
       try {
         const bound = server.address() as AddressInfo;
-        const lock = await lockAddress(bound.address, bound.port);
-        locks.defer(() => lock?.close());
+        await claim(bound);
         found = bound.port;
       } finally {
         server.close();

@@ -58,6 +58,7 @@ class Machine {
   readonly #processes = new Map<number, WorkerProcess>();
   /** Indexes of the nodes that are being removed, and must not be restarted. */
   readonly #leaving = new Set<number>();
+  readonly #portLocks = new DisposableStack();
   #isStopping = false;
 
   constructor(options: SupervisorOptions) {
@@ -68,7 +69,7 @@ class Machine {
   async run(): Promise<0 | 1> {
     const { configuration, logger, stopped } = this.#options;
     const { node, worker } = configuration;
-    using locks = new DisposableStack();
+    using locks = this.#portLocks;
     const ports = await checkOrPickPorts(configuration, locks);
     void stopped.then(() => this.#stop());
     const before = this.#counts.read();
@@ -173,6 +174,8 @@ class Machine {
 
   #stop(): void {
     this.#isStopping = true;
+    // A successor may take the ports as soon as the nodes have closed them, while they still drain.
+    this.#portLocks.dispose();
     for (const running of this.#processes.values()) running.stop();
   }
 }

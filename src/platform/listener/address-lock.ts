@@ -3,6 +3,11 @@ import { once } from "node:events";
 import { createServer, type Server } from "node:net";
 import { operatingSystem } from "#async/operating-system";
 
+/** Gives all spellings of a bound address one key. The wildcard of IPv6 includes that of IPv4. */
+export function addressKey(host: string, port: number): string {
+  return `${host.replace(/^::ffff:/, "").replace(/^0\.0\.0\.0$/, "::")}:${port}`;
+}
+
 /**
  * Locks an address until the returned server is closed. The lock is an abstract Unix socket, so it
  * ends with its process, and belongs to the same network namespace as the port. Returns undefined
@@ -12,8 +17,7 @@ import { operatingSystem } from "#async/operating-system";
  */
 export async function lockAddress(host: string, port: number): Promise<Server | undefined> {
   if (!operatingSystem.sharesPorts) return undefined;
-  // The wildcard of IPv6 includes that of IPv4, so they are one address.
-  const path = `\0stet/${host === "0.0.0.0" ? "::" : host}:${port}`;
+  const path = `\0stet/${addressKey(host, port)}`;
   const lock = createServer((socket) => socket.destroy()).unref();
   try {
     await once(lock.listen({ path, exclusive: true }), "listening");

@@ -97,6 +97,7 @@ export class HealthWatch {
   async #watch({ cluster }: Site): Promise<void> {
     for (let [dueMs, answeredMs] = [0, Date.now()]; !this.#isStopped; await sleep(100)) {
       if (Date.now() < dueMs) continue;
+      this.saturation?.sample();
       const askedMs = Date.now();
       try {
         // The command does just this, but its start takes half a second of CPU time.
@@ -104,7 +105,6 @@ export class HealthWatch {
         const { outages, weaknesses } = findProblems(status);
         const problems = [...outages, ...weaknesses];
         answeredMs = Date.now();
-        this.saturation?.sample();
         this.#healthyAtMs = problems.length === 0 ? askedMs : undefined;
         this.#judge(problems.map(messageOf), findNotices(status).map(messageOf));
       } catch (error) {

@@ -69,7 +69,7 @@ export class Part {
     const saturation = new SaturationWatch(this.#options.site);
     if (this.#health !== undefined) this.#health.saturation = saturation;
     await this.playBurst(start);
-    for (const [name, share] of saturation.peaks) {
+    for (const [name, share] of saturation.shares) {
       this.#options.progress(
         `${name} has wanted a core for ${Math.round(share * 100)} % of a minute`,
       );

@@ -16,8 +16,8 @@ interface Sample {
 export class SaturationWatch {
   readonly #site: Site;
   readonly #samples = new Map<number, Sample[]>();
-  /** The largest share of any minute in which a node has run or waited for a core, by its name. */
-  readonly peaks = new Map<string, number>();
+  /** The share of the last minute in which a node has run or waited for a core, by its name. */
+  readonly shares = new Map<string, number>();
 
   constructor(site: Site) {
     this.#site = site;
@@ -30,10 +30,10 @@ export class SaturationWatch {
     }
   }
 
-  /** Returns true if the problem is a saturated core, and each node that it names has had one. */
+  /** Returns true if the problem is a saturated core, and each node that it names has one. */
   confirms(problem: string): boolean {
     const names = [...problem.matchAll(/\("([^"]+)"\)/g)].map(([, name]) => `${name}`);
-    const isSaturated = (name: string) => (this.peaks.get(name) ?? 0) >= RUNNABLE_SHARE_MIN;
+    const isSaturated = (name: string) => (this.shares.get(name) ?? 0) >= RUNNABLE_SHARE_MIN;
     return /saturated its CPU core/.test(problem) && names.length > 0 && names.every(isSaturated);
   }
 
@@ -45,6 +45,6 @@ export class SaturationWatch {
     const before = samples.findLast(({ atMs }) => now.atMs - atMs >= WINDOW_MS);
     if (before === undefined) return;
     const share = (now.runnableMs - before.runnableMs) / (now.atMs - before.atMs);
-    this.peaks.set(name, Math.max(this.peaks.get(name) ?? 0, share));
+    this.shares.set(name, share);
   }
 }

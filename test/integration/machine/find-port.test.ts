@@ -3,6 +3,7 @@ import process from "node:process";
 import { expect, test, vi } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { checkOrPickPorts } from "#node/supervisor/find-port";
+import { addressKey } from "#platform/listener/address-lock";
 import { Listener } from "#platform/listener/listener";
 import { skipWhen } from "../../fixtures/skip.ts";
 
@@ -74,4 +75,19 @@ test("ports without TCP share no address, and a port of 0 is picked", async () =
   const { ingressPort, streamsPort, nodePort } = await check(unix, unix);
 
   expect([ingressPort, streamsPort, nodePort > 0]).toEqual([8_080, 8_080, true]);
+});
+
+test("the machine's ports also differ where a sandbox forbids locks", async () => {
+  const [port] = await findFreePorts(1);
+  const { listen } = Server.prototype;
+  using _ = vi.spyOn(Server.prototype, "listen").mockImplementation(function (where) {
+    if (where.path !== undefined) throw Object.assign(new Error("forbidden"), { code: "EACCES" });
+    return listen.call(this, where);
+  });
+
+  await expect(check({ port }, { port })).rejects.toThrow(`${port} for the streams port`);
+});
+
+test("an address of IPv4 has one key, also inside IPv6", () => {
+  expect(addressKey("::ffff:127.0.0.1", 80)).toBe(addressKey("127.0.0.1", 80));
 });

@@ -5,6 +5,7 @@ import { EventEmitter } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
@@ -12,6 +13,10 @@ import { runSupervisor } from "#node/supervisor/machine";
 import { NodeCountFile } from "#node/supervisor/node-count";
 import { WorkerProcess } from "#node/supervisor/worker-process";
 import { loadConfiguration } from "#platform/config/index";
+import { lockAddress } from "#platform/listener/address-lock";
+import { skipWhen } from "../../fixtures/skip.ts";
+
+const ON_LINUX = skipWhen(process.platform !== "linux", "only Linux lets sockets share a port");
 
 interface Order {
   readonly kind: "stop" | "question";
@@ -36,7 +41,7 @@ let folder: string;
 /** What the cluster knows. */
 let members: Member[];
 /** All processes that were started, by the number of their node. */
-let started: { readonly index: number; readonly child: FakeNode }[];
+let started: { readonly index: number; readonly ingressPort: number; readonly child: FakeNode }[];
 /** What else happens when the cluster is asked. */
 let onAsked: (service: string, workerState: string) => void;
 /** What the machine has said is wrong. */
@@ -99,9 +104,9 @@ async function start(threads: number): Promise<void> {
     configuration: configure(threads),
     logger,
     stopped: stopped.promise,
-    startWorker: ({ index }) => {
+    startWorker: ({ index, ingressPort }) => {
       const child = new FakeNode();
-      started.push({ index, child });
+      started.push({ index, ingressPort, child });
       return new WorkerProcess(child as unknown as ChildProcess);
     },
   });
@@ -230,4 +235,20 @@ test("a node that is given a replica at the last moment stays until that has mov
   for (const index of [1, 2]) latest(index).beReady();
   await eventually(() => expect(counts()).toEqual({ present: 1, wanted: 1 }));
   expect(looks).toBe(3);
+});
+
+test("a machine frees its ports for a successor while a node still drains", ON_LINUX, async () => {
+  await start(2);
+  const lock = () => lockAddress("127.0.0.1", started[0]?.ingressPort as number);
+  await expect(lock()).rejects.toThrow("EADDRINUSE");
+  latest(2).send = () => undefined;
+
+  stop();
+  await eventually(() => expect(latest(1).connected).toBe(false));
+
+  try {
+    expect((await lock())?.close()).toBeDefined();
+  } finally {
+    latest(2).die(0);
+  }
 });
