@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { findNotices, findProblems } from "#core/cluster-status/index";
 import { readStatus } from "../failover/leaders.ts";
 import { poll } from "../harness.ts";
-import type { SaturationWatch } from "./saturation.ts";
 import type { Site } from "./site.ts";
 
 const PAUSE_MS = 2_000;
@@ -46,8 +45,6 @@ export class HealthWatch {
   readonly falseAlarms: string[] = [];
   /** The time from the fault until health named its cause. */
   namedAfterMs: number | undefined;
-  /** If this is set, health may say that a node is saturated, where the kernel confirms it. */
-  saturation: SaturationWatch | undefined;
   #expected: (Diagnosis & { readonly sinceMs: number }) | undefined;
   /** The last answer was `healthy` if this is set. It is the time of its question. */
   #healthyAtMs: number | undefined;
@@ -97,7 +94,6 @@ export class HealthWatch {
   async #watch({ cluster }: Site): Promise<void> {
     for (let [dueMs, answeredMs] = [0, Date.now()]; !this.#isStopped; await sleep(100)) {
       if (Date.now() < dueMs) continue;
-      this.saturation?.sample();
       const askedMs = Date.now();
       try {
         // The command does just this, but its start takes half a second of CPU time.
@@ -123,9 +119,7 @@ export class HealthWatch {
     const isCause = (problem: string) => expected?.cause?.test(problem);
     const isNamed = expected !== undefined && [...problems, ...notices].some(isCause);
     if (isNamed) this.namedAfterMs ??= Date.now() - expected.sinceMs;
-    const isEffect = (problem: string) =>
-      expected?.effects?.test(problem) || this.saturation?.confirms(problem);
-    const untrue = problems.filter((each) => !isCause(each) && !isEffect(each));
+    const untrue = problems.filter((each) => !isCause(each) && !expected?.effects?.test(each));
     this.#untrueInARow = untrue.length === 0 ? 0 : this.#untrueInARow + 1;
     if (this.#untrueInARow === 1) this.falseAlarms.push(untrue.join("; "));
     if (this.#untrueInARow < UNTRUE_IN_A_ROW_MIN) return;

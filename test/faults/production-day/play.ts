@@ -10,7 +10,6 @@ import { HealthWatch } from "./health.ts";
 import type { HopelessTenant } from "./hopeless.ts";
 import { Prober } from "./prober.ts";
 import type { Outcome } from "./report.ts";
-import { SaturationWatch } from "./saturation.ts";
 import { insist, type Site } from "./site.ts";
 import type { StopEvent } from "./stops.ts";
 import { type Deployment, WITH_JOBS } from "./workers.ts";
@@ -62,18 +61,6 @@ export class Part {
   async playBurst(start: (bursts: Bursts, client: Client) => void): Promise<void> {
     start(this.#bursts, this.#client);
     await this.#silence();
-  }
-
-  /** Plays a burst whose users never pause. On slow cores, it lasts until health says so. */
-  async playUnpacedBurst(start: (bursts: Bursts) => void): Promise<void> {
-    const saturation = new SaturationWatch(this.#options.site);
-    if (this.#health !== undefined) this.#health.saturation = saturation;
-    await this.playBurst(start);
-    for (const [name, share] of saturation.shares) {
-      this.#options.progress(
-        `${name} has wanted a core for ${Math.round(share * 100)} % of a minute`,
-      );
-    }
   }
 
   /** Plays a burst, the event with a second burst, its repair, silence, a third burst, silence. */

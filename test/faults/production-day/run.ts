@@ -163,7 +163,7 @@ async function playDay(site: Site, options: Options, report: Report): Promise<vo
   for (const stop of stops) report.add(await (await begin(stop.name)).playStop(stop));
   const evening = await begin("evening");
   const compared = site.cleansUp && judgeComparison(site, report, seed % PARTITIONS);
-  await evening.playUnpacedBurst((bursts) => bursts.contracts(signContract, contracts));
+  await evening.playBurst((bursts) => bursts.contracts(signContract, contracts));
   report.add(await evening.end());
   await hopeless?.judge(site, report);
   await Promise.all([
